@@ -6,6 +6,7 @@ Usage: record-cluster.py BINARY testdata/release/VERSION/cluster.tar.xz
 testdata/release/README.md describes the contents.
 """
 
+import base64
 import contextlib
 import http.server
 import json
@@ -27,14 +28,18 @@ from pathlib import Path
 from typing import Any
 
 # Raft stores the addresses, so they cannot be drawn anew. Nothing else listens on this part of loopback.
-HOST = "127.31.0.1"
+# Each new fixture gets a host of its own, so that its test can run beside the others.
+N_FIXTURES = len(list((Path(__file__).absolute().parent.parent / "testdata/release").glob("*/cluster.tar.xz")))
+HOST = f"127.31.0.{N_FIXTURES + 1}"
 EXPORTER_PORT = 19000
 RECEIVER_PORT = 19001
 ROLES = {"discoverer": 3, "ingester": 3, "querier": 1, "ruler": 1}
 IDS = [f"{role}-{number}" for role, count in ROLES.items() for number in range(count)]
 HTTP = {member: f"{HOST}:{19010 + index}" for index, member in enumerate(IDS)}
 FLAGS = [
+    "--discoverer-arg=--teams.file=teams.yml",
     "--ingester-arg=--enable-feature=exemplar-storage",
+    "--querier-arg=--web.config.file=web.yml",
     "--querier-arg=--web.enable-admin-api",
     "--querier-arg=--web.enable-lifecycle",
     "--querier-arg=--web.enable-remote-write-receiver",
@@ -58,6 +63,18 @@ remote_write:
   queue_config: {{batch_send_deadline: 1s}}
   write_relabel_configs: [{{action: keep, source_labels: [__name__], regex: sales_total}}]
 """
+# The hash of `secret`, which is the password of all users.
+HASH = "$2b$04$IeYTW95H38sQ55i1fBljqujdBOjynFxZ5sJJ9tzg/UFn2mIvArw52"
+WEB_CONFIG = f"basic_auth_users: {{root: {HASH}, shop: {HASH}, bank: {HASH}}}\n"
+TEAMS = """\
+admins: [user:root]
+shared_metrics: [celsius]
+limits: {series: 100000}
+teams:
+  shop: {labels: {till: ['1', '[23]']}, read: [user:shop], write: [user:shop], limits: {running_queries: 4}}
+"""
+# The snapshot of Raft has this team, and a later entry removes it.
+REMOVED_TEAM = "  bank: {labels: {till: '4'}, read: [user:bank]}\n"
 RECORDING_RULES = "groups:\n- name: shop\n  rules:\n  - {record: shop:sales:sum, expr: sum(sales_total)}\n"
 PENDING_ALERT = "  - {alert: Pending, expr: 'last_over_time(pushed{kind=\"kept\"}[1h])', for: 1d}\n"
 # The first run takes place this many seconds ago, so that its two hours have ended and can be compacted.
@@ -148,6 +165,7 @@ def field(number: int, value: int | float | str | bytes) -> bytes:
 def call(member: str, path: str, body: bytes | None = None) -> Any:
     """Returns the JSON of a response, if it has any."""
     headers = {"Content-Type": "application/x-protobuf", "Content-Encoding": "snappy"} if body else {}
+    headers["Authorization"] = "Basic " + base64.b64encode(b"root:secret").decode()
     request = urllib.request.Request(f"http://{HTTP[member]}{path}", body, headers)
     with urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=30) as response:
         return json.loads(response.read() or "null")
@@ -222,7 +240,7 @@ def history(metric: str, start: int) -> str:
 
 
 def import_history(metric: str, start: int) -> None:
-    print(pleiades("import", f"--url=http://{HTTP['querier-0']}", history(metric, start)), end="")
+    print(pleiades("import", "--http.config.file=client.yml", f"--url=http://{HTTP['querier-0']}", history(metric, start)), end="")
 
 
 def answers(end: int) -> list[dict[str, Any]]:
@@ -260,6 +278,9 @@ def record() -> None:
     Path("data/cluster.json").write_text(json.dumps(roster))
     Path("prometheus.yml").write_text(CONFIG)
     Path("rules.yml").write_text(RECORDING_RULES)
+    Path("teams.yml").write_text(TEAMS + REMOVED_TEAM)
+    Path("web.yml").write_text(WEB_CONFIG)
+    Path("client.yml").write_text("basic_auth: {username: root, password: secret}\n")
     ingesters = [member for member in IDS if member.startswith("ingester")]
 
     with cluster(SEALED_RUN_AGE, signal.SIGTERM):
@@ -279,6 +300,7 @@ def record() -> None:
 
     # Those of the second run stay in segments and in the log.
     Path("rules.yml").write_text(RECORDING_RULES + PENDING_ALERT)
+    Path("teams.yml").write_text(TEAMS)
     config = REMOTE_WRITE + CONFIG
     Path("prometheus.yml").write_text(config)
     with cluster(0, signal.SIGKILL):
@@ -302,7 +324,7 @@ def record() -> None:
         shutil.copytree(f"data/{member}", f"copy/{member}")
         samples[member] = sorted(pleiades("tsdb", "dump", f"copy/{member}").splitlines())
     queue = {"receiver": f"{HOST}:{RECEIVER_PORT}", "failing_since": failing_since}
-    expected = {"flags": FLAGS, "stopped": math.ceil(now()), "answers": recorded, "samples": samples, "queue": queue}
+    expected = {"flags": FLAGS, "stopped": math.ceil(now()), "answers": recorded, "samples": samples, "queue": queue, "has_teams": True}
     Path("expected.json").write_text(json.dumps(expected, indent=1))
 
 
@@ -320,5 +342,6 @@ if __name__ == "__main__":
         record()
         stores = [f"data/{member}" for member in IDS if member.startswith(("discoverer", "ingester"))]
         with tarfile.open(ARCHIVE, "w:xz") as archive:
-            for name in ["prometheus.yml", "rules.yml", "expected.json", "data/cluster.json", *stores]:
+            # Without teams.yml, the discoverers must continue with the committed file.
+            for name in ["prometheus.yml", "rules.yml", "web.yml", "expected.json", "data/cluster.json", *stores]:
                 archive.add(name, filter=without_logs)

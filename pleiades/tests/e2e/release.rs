@@ -2,16 +2,23 @@
 //!
 //! `testdata/release/README.md` describes the fixtures.
 mod queue;
+mod teams;
 
-use std::{collections::BTreeMap, fs};
+use std::{collections::BTreeMap, fs, net::TcpListener, path::Path};
 
 use futures::future::OptionFuture;
-use harness::{Cluster, equal, until};
+use harness::{Api, Cluster, Member, TIMEOUT, Wait, equal, until};
 use serde::Deserialize;
 use serde_json::Value;
 
 use self::queue::{Queue, Receiver};
-use crate::support::{assert_samples, pleiades_at, start_all, turn, unpack};
+use crate::{
+    support::{assert_samples, pleiades_at, start_all, test_each_release, turn, unpack},
+    teams::login,
+};
+
+/// A port that no fixture uses. The test that listens on it may use the other ports of that host.
+const LOCK_PORT: u16 = 19_002;
 
 /// The file `expected.json` of a cluster.
 #[derive(Deserialize)]
@@ -24,6 +31,9 @@ struct Expected {
     /// The sorted lines of `pleiades tsdb dump` for each ingester.
     samples: BTreeMap<String, Vec<String>>,
     queue: Option<Queue>,
+    /// Whether a teams file is committed. The answers are then those for its admin `root`.
+    #[serde(default)]
+    has_teams: bool,
 }
 
 /// A field of the response of a member.
@@ -35,46 +45,80 @@ struct Answer {
     value: Value,
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_of_a_release_continues_with_the_same_answers() {
-    let _turn = turn().await;
-    for release in testdata::releases_with("cluster.tar.xz") {
-        let archive = release.join("cluster.tar.xz");
-        let (dir, copy) = (unpack(&archive).await, unpack(&archive).await);
-        let expected = fs::read(dir.path().join("expected.json")).unwrap();
-        let expected: Expected = serde_json::from_slice(&expected).unwrap();
-        for (ingester, samples) in &expected.samples {
-            assert_samples(&copy.path().join("data").join(ingester), samples).await;
-        }
+test_each_release!("cluster.tar.xz", assert_cluster_continues, {
+    a_cluster_of_a3da403_continues: "a3da403",
+    a_cluster_of_format_4_continues: "format-4",
+    a_cluster_of_format_5_continues: "format-5",
+    a_cluster_of_9ae6fc0b_continues: "9ae6fc0b",
+    a_cluster_of_format_6_continues: "format-6",
+    a_cluster_of_format_6_with_digests_continues: "format-6-digests",
+    a_cluster_of_a5370d95_continues: "a5370d95",
+});
 
-        let receiver = OptionFuture::from(expected.queue.as_ref().map(Receiver::of)).await;
-        // Retention and the restoring of alerts depend on the time since the stop, so the cluster starts right after it.
-        let command = pleiades_at(expected.stopped, dir.path()).await;
-        let flags: Vec<_> = expected.flags.iter().map(String::as_str).collect();
-        let cluster = Cluster::start(command, dir.path(), &flags).await.unwrap();
-        for answer in &expected.answers {
-            let api = cluster.member(&answer.member).unwrap().api();
-            until(&answer.path, async || {
-                let found = api.get(&answer.path).await?;
-                equal(&found["warnings"], &Value::Null)?;
-                equal(&found[&answer.key], &answer.value)
-            })
-            .await;
+/// Waits until no other test, in any process, uses the host of the cluster in `dir`. Dropping the result frees the host.
+///
+/// Raft stores the addresses of the members, and several fixtures have the same ones.
+async fn lock_host(dir: &Path) -> TcpListener {
+    let roster = fs::read(dir.join("data/cluster.json")).unwrap();
+    let members: Vec<Member> = serde_json::from_slice(&roster).unwrap();
+    let address = (members[0].grpc.ip(), LOCK_PORT);
+    let bind = async || anyhow::Ok(TcpListener::bind(address)?);
+    let wait = Wait::at_most(10 * TIMEOUT);
+    wait.until("the host is free", bind).await.unwrap()
+}
+
+/// Asserts that the cluster in `archive` has the same samples, answers, alert, teams and backlog in this build.
+async fn assert_cluster_continues(archive: &Path) {
+    let _turn = turn().await;
+    let (dir, copy) = (unpack(archive).await, unpack(archive).await);
+    let expected = fs::read(dir.path().join("expected.json")).unwrap();
+    let expected: Expected = serde_json::from_slice(&expected).unwrap();
+    for (ingester, samples) in &expected.samples {
+        assert_samples(&copy.path().join("data").join(ingester), samples).await;
+    }
+
+    let _lock = lock_host(dir.path()).await;
+    let receiver = OptionFuture::from(expected.queue.as_ref().map(Receiver::of)).await;
+    // Retention and the restoring of alerts depend on the time since the stop, so the cluster starts right after it.
+    let mut command = pleiades_at(expected.stopped, dir.path()).await;
+    // The flags have relative paths.
+    command.current_dir(dir.path());
+    let flags: Vec<_> = expected.flags.iter().map(String::as_str).collect();
+    let cluster = Cluster::start(command, dir.path(), &flags).await.unwrap();
+    let as_admin = |api: Api| {
+        if expected.has_teams {
+            login(&api, "root")
+        } else {
+            api
         }
-        let api = cluster.api();
-        let continues = format!(
-            "changes(ALERTS_FOR_STATE[1h]) and on () timestamp(ALERTS{{alertstate=\"pending\"}}) > {}",
-            expected.stopped
-        );
-        let n_changes = until("the alert is evaluated", async || {
-            api.value(&continues).await
+    };
+    for answer in &expected.answers {
+        let api = as_admin(cluster.member(&answer.member).unwrap().api());
+        until(&answer.path, async || {
+            let found = api.get(&answer.path).await?;
+            equal(&found["warnings"], &Value::Null)?;
+            equal(&found[&answer.key], &answer.value)
         })
         .await;
-        assert_eq!(n_changes, 0.0, "the pending alert has another start");
-        if let Some(receiver) = receiver {
-            receiver.assert_gets_backlog(&api, expected.stopped).await;
-        }
     }
+    if expected.has_teams {
+        teams::assert_enforced(&cluster.api(), expected.stopped).await;
+    }
+    let api = as_admin(cluster.api());
+    let continues = format!(
+        "changes(ALERTS_FOR_STATE[1h]) and on () timestamp(ALERTS{{alertstate=\"pending\"}}) > {}",
+        expected.stopped
+    );
+    let n_changes = until("the alert is evaluated", async || {
+        api.value(&continues).await
+    })
+    .await;
+    assert_eq!(n_changes, 0.0, "the pending alert has another start");
+    if let Some(receiver) = receiver {
+        receiver.assert_gets_backlog(&api, expected.stopped).await;
+    }
+    // The ports must be free before the lock is.
+    cluster.kill().await.unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread")]

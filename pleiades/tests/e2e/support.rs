@@ -2,6 +2,7 @@
 mod native;
 mod pages;
 mod programs;
+mod releases;
 mod stored;
 
 use std::{
@@ -17,6 +18,7 @@ pub(crate) use self::{
         BINARY, assert_prints, output, pleiades, printed, prometheus, prometheus_on, start_all,
         start_cluster, without_privileges,
     },
+    releases::test_each_release,
     stored::{assert_same_samples, assert_samples, pleiades_at, problems, stored_samples, unpack},
 };
 

@@ -11,7 +11,7 @@ use crate::support::{assert_prints, printed, turn};
 
 const NOON: i64 = DAY / 2;
 const N_DAYS: i64 = 20;
-pub(super) const QUERIES: [&str; 10] = [
+const QUERIES: [&str; 10] = [
     "level",
     "sum(rate(requests_total[1h]))",
     "max by (instance) (max_over_time(level[6h]))",
@@ -62,7 +62,7 @@ impl Site {
     }
 
     /// Returns a server with `flags` whose disk has only the last two days of the history.
-    pub(super) async fn archived(&self, flags: &[&str]) -> (Process, Api) {
+    async fn archived(&self, flags: &[&str]) -> (Process, Api) {
         let (process, api) = self
             .start_all(
                 "data",
