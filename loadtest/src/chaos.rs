@@ -44,7 +44,7 @@ const POLL: Duration = Duration::from_millis(500);
 /// Arguments of `chaos`.
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// The faults, in this order. The default is all of them: `upgrade` only with --other, and `receiver` only without.
+    /// The faults, in this order. The default is all of them: `upgrade` only with --other, and `receiver` only if the binaries can send.
     #[arg(long, value_enum, value_delimiter = ',')]
     faults: Vec<Fault>,
     #[command(flatten)]
@@ -68,24 +68,23 @@ pub struct Args {
 
 impl Args {
     /// Returns the faults to inject.
-    fn faults(&self) -> anyhow::Result<Vec<Fault>> {
+    fn faults(&self, has_receiver: bool) -> anyhow::Result<Vec<Fault>> {
         let has_other = self.fault.other.is_some();
         ensure!(
             has_other || !self.faults.contains(&Fault::Upgrade),
             "`upgrade` needs a second binary: set --other"
+        );
+        ensure!(
+            has_receiver || !self.faults.contains(&Fault::Receiver),
+            "`receiver` needs binaries that support remote_write"
         );
         if !self.faults.is_empty() {
             return Ok(self.faults.clone());
         }
         let all = Fault::value_variants().iter().copied();
         Ok(all
-            .filter(|f| {
-                *f != if has_other {
-                    Fault::Receiver
-                } else {
-                    Fault::Upgrade
-                }
-            })
+            .filter(|fault| has_other || *fault != Fault::Upgrade)
+            .filter(|fault| has_receiver || *fault != Fault::Receiver)
             .collect())
     }
 }
@@ -95,7 +94,12 @@ impl Args {
 /// # Errors
 /// If the cluster cannot be started or observed.
 pub async fn run(args: Args) -> anyhow::Result<bool> {
-    let faults = args.faults()?;
+    let binary = pleiades_binary(args.pleiades.as_deref())?;
+    let mut has_receiver = receiver::can_send(&binary).await?;
+    if let Some(other) = &args.fault.other {
+        has_receiver &= receiver::can_send(other).await?;
+    }
+    let faults = args.faults(has_receiver)?;
     // A signal during the start is handled after it, so that no member is left running.
     let interrupted = tokio::spawn(shutdown_signal());
     let temporary = tempfile::tempdir().context("create the working directory")?;
@@ -107,11 +111,10 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
         None => temporary.path().to_owned(),
     };
     let workload = Workload::start(args.samples_per_second, args.interval, &dir).await?;
-    let binary = pleiades_binary(args.pleiades.as_deref())?;
-    // Earlier releases send nothing.
-    let receiver = match args.fault.other {
-        None => Some(Receiver::start(&dir, &workload.config).await?),
-        Some(_) => None,
+    let receiver = if has_receiver {
+        Some(Receiver::start(&dir, &workload.config).await?)
+    } else {
+        None
     };
     let testbed = Testbed::start(&binary, &dir).await?;
     let mut report = Report::default();
@@ -120,6 +123,9 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
         _ = interrupted => Ok(()),
     };
     print_line(&format!("\n{report}"));
+    if !has_receiver {
+        print_line("sending was not checked: one of the binaries does not support remote_write");
+    }
     testbed.cluster.stop().await?;
     if let Some(receiver) = receiver {
         receiver.stop().await?;
@@ -197,14 +203,21 @@ mod tests {
     fn upgrades_are_tested_only_with_a_second_binary() {
         let faults = |flags: &[&str]| {
             let flags = [&["chaos"], flags].concat();
-            Cli::parse_from(flags).args.faults()
+            Cli::parse_from(flags).args.faults(true)
         };
         let all = Fault::value_variants();
         assert_eq!(faults(&[]).unwrap(), all[..all.len() - 1]);
-        let with_other = faults(&["--other=x"]).unwrap();
-        assert!(with_other.contains(&Fault::Upgrade) && !with_other.contains(&Fault::Receiver));
+        assert_eq!(faults(&["--other=x"]).unwrap(), all);
         let chosen = faults(&["--faults=restart,kill"]).unwrap();
         assert_eq!(chosen, [Fault::Restart, Fault::Kill]);
         assert!(faults(&["--faults=upgrade"]).is_err());
+    }
+
+    #[test]
+    fn a_release_that_cannot_send_is_upgraded_without_a_receiver() {
+        let faults = |flag: &str| Cli::parse_from(["chaos", flag]).args.faults(false);
+        let chosen = faults("--other=x").unwrap();
+        assert!(chosen.contains(&Fault::Upgrade) && !chosen.contains(&Fault::Receiver));
+        assert!(faults("--faults=receiver").is_err());
     }
 }

@@ -129,7 +129,7 @@ impl Fault {
             }
             Self::Restart => restart(cluster, limit).await?,
             Self::Receiver => {
-                let receiver = receiver.context("with --other, there is no receiver")?;
+                let receiver = receiver.context("there is no receiver")?;
                 receiver.stop().await?;
                 sleep(args.receiver_downtime.to_std()).await;
                 receiver.resume().await?;
