@@ -181,6 +181,25 @@ impl Api {
         let value = lines.find_map(|line| line.strip_prefix(series)?.strip_prefix(' '));
         Ok(value.map(str::parse).transpose()?)
     }
+
+    /// Returns the sum of all series of the metric `name` on the server's own metrics page, which must have one.
+    pub async fn metric_sum(&self, name: &str) -> anyhow::Result<f64> {
+        let sum = self.find_metric_sum(name).await?;
+        sum.with_context(|| format!("{} has no metric {name}", self.url))
+    }
+
+    /// Like [`Self::metric_sum`], but returns `None` if the page has no such series.
+    pub async fn find_metric_sum(&self, name: &str) -> anyhow::Result<Option<f64>> {
+        let page = self.body("/metrics").await?;
+        let lines = str::from_utf8(&page)?.lines();
+        let mut sum: Option<f64> = None;
+        for (series, value) in lines.filter_map(|line| line.rsplit_once(' ')) {
+            if series.split('{').next() == Some(name) {
+                *sum.get_or_insert(0.0) += value.parse::<f64>()?;
+            }
+        }
+        Ok(sum)
+    }
 }
 
 fn only_value(expr: &str, result: &[Series]) -> anyhow::Result<Option<f64>> {

@@ -6,7 +6,7 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use runtime::ClusterTlsArgs;
 use rustix::process::Signal;
 use serde::{Deserialize, Serialize};
@@ -204,13 +204,14 @@ impl Cluster {
         equal(self.sum("pleiades_ingester_lacking_shards").await?, 0).context("shards lack samples")
     }
 
-    /// Returns the sum of `metric` over the running ingesters.
+    /// Returns the sum of `metric` over the running ingesters, of which there must be one.
     async fn sum(&self, metric: &str) -> anyhow::Result<u64> {
+        let mut running = self.members_of("ingester")?;
+        running.retain(Member::is_running);
+        ensure!(!running.is_empty(), "no ingester is running");
         let mut sum = 0;
-        for member in self.members_of("ingester")? {
-            if member.is_running() {
-                sum += member.api().metric(metric).await?;
-            }
+        for member in running {
+            sum += member.api().metric(metric).await?;
         }
         Ok(sum)
     }

@@ -405,6 +405,7 @@ async fn an_ingester_with_an_empty_disk_replaces_the_one_of_its_name_once_that_h
     assert_eq!(after.epoch, before.epoch + 1);
     let moves = after.map().unwrap().moves_since(before.map().unwrap());
     let between = (Some(NodeId(old)), Some(NodeId(new)));
+    assert!(!moves.is_empty());
     assert!(moves.iter().all(|m| (m.from, m.to) == between));
     assert_eq!(ended(&after), [(old, true)]);
 

@@ -33,7 +33,7 @@ async fn n_rejected(harness: &Harness, reason: &str) -> u64 {
     let page = harness.page("/metrics").await;
     let name = format!("pleiades_ingester_refused_series_total{{reason=\"{reason}\"}} ");
     let mut lines = page.lines().filter_map(|line| line.strip_prefix(&name));
-    lines.next().map_or(0, |n| n.parse().unwrap())
+    lines.next().expect(&name).parse().unwrap()
 }
 
 #[tokio::test(start_paused = true)]

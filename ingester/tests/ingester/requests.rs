@@ -82,7 +82,9 @@ scrape_configs:
     harness.serve_tls("exporter.inside:443", &cert, &key).await;
     harness.exporter.page("/metrics", "m 1\n");
     seconds(15).await;
-    for status in harness.targets().await {
+    let statuses = harness.targets().await;
+    assert_eq!(statuses.len(), targets.len());
+    for status in statuses {
         let job = status.target.unwrap().job;
         let error = status.last_error;
         match job.as_str() {

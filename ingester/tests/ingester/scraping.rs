@@ -124,7 +124,9 @@ async fn removed_targets_get_an_end_row_and_moved_ones_do_not() {
     let ended = rows("r").await;
     assert_eq!(ended.last(), Some(&Outcome::End));
     assert_eq!(ended.iter().filter(|o| **o == Outcome::End).count(), 1);
-    assert!(rows("m").await.iter().all(|o| *o == Outcome::Success));
+    let mut outcomes = rows("m").await;
+    outcomes.dedup();
+    assert_eq!(outcomes, [Outcome::Success]);
 }
 
 /// Returns the samples of `m` with their times in seconds after the first; `None` is a staleness marker.
@@ -170,6 +172,7 @@ async fn a_target_that_returns_with_a_shorter_interval_has_no_gap() {
     harness.discoverer.assign(vec![target]);
     seconds(40).await;
     let samples = merged(&harness).await;
+    assert!(samples.len() > 30, "{samples:?}");
     assert!(
         samples.iter().all(|(_, value)| value.is_some()),
         "{samples:?}"

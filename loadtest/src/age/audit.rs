@@ -230,8 +230,8 @@ pub(super) async fn check_expiry(installation: &Installation) -> anyhow::Result<
         .iter()
         .filter(|member| member.is_running())
     {
-        let page = member.api().body("/metrics").await?;
-        if !str::from_utf8(&page)?.contains("\npleiades_ingester_retention_delayed_seconds 0") {
+        let delayed = "pleiades_ingester_retention_delayed_seconds";
+        if member.api().metric_sum(delayed).await? > 0.0 {
             print_line(&format!(
                 "{} delays a deletion, so expiry was not checked",
                 member.id

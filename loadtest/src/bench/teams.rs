@@ -121,26 +121,19 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         n_sent.into_inner(),
         shop.value("sum(count_over_time(live[1h]))").await?,
     );
-    let page = String::from_utf8(root.body("/metrics").await?.to_vec())?;
-    let [n_evaluated, n_missed, n_failed] = [
-        "evaluations",
-        "group_iterations_missed",
-        "evaluation_failures",
-    ]
-    .map(|name| {
-        let lines = page
-            .lines()
-            .filter(|line| line.starts_with(&format!("prometheus_rule_{name}_total")));
-        lines
-            .filter_map(|line| line.rsplit(' ').next()?.parse::<f64>().ok())
-            .sum::<f64>()
-    });
+    let n_evaluated = root.metric_sum("prometheus_rule_evaluations_total").await?;
+    let n_missed = root
+        .metric_sum("prometheus_rule_group_iterations_missed_total")
+        .await?;
+    let n_failed = root
+        .metric_sum("prometheus_rule_evaluation_failures_total")
+        .await?;
     print_line(&format!(
         "flood: {n_queries} large queries answered, {n_admitted} of {n_offered} new series admitted\n\
          other team: {n_stored} of {n_sent} samples stored\nrules: {n_evaluated} evaluations, {n_missed} missed, {n_failed} failed"
     ));
     ensure!(
-        n_stored == n_sent as f64 && n_missed + n_failed == 0.0,
+        n_stored == n_sent as f64 && n_evaluated > 0.0 && n_missed + n_failed == 0.0,
         "the flood has harmed others"
     );
     Ok(())

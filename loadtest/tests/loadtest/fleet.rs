@@ -62,6 +62,7 @@ async fn every_listed_target_can_be_scraped() {
         let (head, listed) = get(&address.to_string(), "/targets", "").await;
         assert!(head.contains("application/json"), "{head}");
         assert_eq!(serde_json::from_slice::<Value>(&listed).unwrap(), targets);
+        assert_ne!(targets, json!([]));
         for (i, group) in targets.as_array().unwrap().iter().enumerate() {
             assert_eq!(group["labels"]["instance"], json!(format!("target-{i}")));
             let target = group["targets"][0].as_str().unwrap();

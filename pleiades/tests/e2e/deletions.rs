@@ -64,6 +64,8 @@ async fn an_ingester_that_was_down_during_a_deletion_brings_no_samples_back() {
     let others = samples("scrape_duration_seconds").await.unwrap();
     assert_eq!(others.len(), TARGETS);
     for one in others {
+        let (first, last) = (one.samples[0].0, one.samples[one.samples.len() - 1].0);
+        assert!(first < killed && last > killed + 1.0, "{one:?}");
         assert_eq!(one.n_missing(1.0), 0, "{one:?}");
     }
 }

@@ -123,8 +123,10 @@ async fn scrubbing_copies_samples_that_coverage_does_not_know_of() {
     ];
     let cluster = start_cluster(dir.path(), &flags).await;
     cluster.local(&["kill", "ingester-0"]).await.unwrap();
-    let samples = (1..=6).rev().map(|hours| {
-        let time = now() as u64 - hours * 3600;
+    let started = now() as u64;
+    // Scrubbing leaves out an hour until ten minutes after its end.
+    let samples = (2..=7).rev().map(|hours| {
+        let time = started - hours * 3600;
         format!("backfilled 1 {time}\n")
     });
     let file = dir.path().join("history.om");
@@ -147,14 +149,18 @@ async fn scrubbing_copies_samples_that_coverage_does_not_know_of() {
     cluster.start_member("ingester-0", TIMEOUT).await.unwrap();
 
     let other = cluster.member("ingester-1").unwrap().api();
-    until("the other ingester finds the difference", async || {
-        let (_, metrics) = other.send(http::Method::GET, "/metrics").await?;
-        equal(metrics.contains("digest_mismatches_total 0"), false)?;
+    until("the other ingester has copied all samples", async || {
+        let copied = other.metric("pleiades_ingester_imported_samples_total");
+        equal(copied.await?, 6)?;
         cluster.is_repaired().await
     })
     .await;
+    let mismatches = other.metric("pleiades_ingester_digest_mismatches_total");
+    assert_ne!(mismatches.await.unwrap(), 0);
     cluster.local(&["kill", "ingester-0"]).await.unwrap();
-    let path = "/api/v1/query?query=count_over_time(backfilled%5B7h%5D)";
-    let answer = cluster.api().get(path).await.unwrap();
-    assert!(answer["data"]["result"][0].is_object(), "{answer}");
+    let api = cluster.api();
+    let n_samples = api
+        .find_value("count_over_time(backfilled[8h])", now())
+        .await;
+    assert_eq!(n_samples.unwrap(), Some(6.0));
 }

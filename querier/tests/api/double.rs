@@ -214,13 +214,11 @@ impl Cluster {
         self.call(&format!("GET {path} HTTP/1.1\r\n"), "").await
     }
 
-    /// Returns the value of the querier's metric `name`, or 0 if it does not exist yet.
-    pub(crate) async fn metric(&self, name: &str) -> u32 {
+    /// Returns the value of the querier's metric `name`, if it exists.
+    pub(crate) async fn metric(&self, name: &str) -> Option<u32> {
         let (_, page) = self.get("/metrics").await;
         let mut values = page.lines().filter_map(|line| line.strip_prefix(name));
-        values
-            .next()
-            .map_or(0, |value| value.trim().parse().unwrap())
+        values.next().map(|value| value.trim().parse().unwrap())
     }
 
     /// Sends a form with POST. Returns the status and the body.

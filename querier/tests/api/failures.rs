@@ -119,10 +119,10 @@ async fn a_failed_ingester_is_skipped_while_other_replicas_answer() {
     for _ in 0..3 {
         let answer = cluster.get("/api/v1/query?query=sum(a)").await;
         assert_eq!(answer, (200, COMPLETE.to_owned()));
-        assert_eq!(cluster.metric(metric).await, 1);
+        assert_eq!(cluster.metric(metric).await, Some(1));
     }
     let calls = r#"pleiades_querier_queries_total{outcome="Success"}"#;
-    assert_eq!(cluster.metric(calls).await, 3);
+    assert_eq!(cluster.metric(calls).await, Some(3));
 }
 
 #[tokio::test(start_paused = true)]
@@ -243,14 +243,19 @@ async fn a_query_is_canceled_when_its_client_disconnects() {
     let mut client = cluster.connect().await;
     let request = b"GET /api/v1/query?query=a HTTP/1.1\r\nhost: querier\r\n\r\n";
     client.write_all(request).await.unwrap();
-    while cluster.metric("pleiades_querier_queries_active").await == 0 {
+    while cluster
+        .metric("pleiades_querier_queries_active")
+        .await
+        .unwrap()
+        == 0
+    {
         tokio::task::yield_now().await;
     }
     drop(client);
     while cluster
         .metric(r#"pleiades_querier_queries_total{outcome="Canceled"}"#)
         .await
-        == 0
+        .is_none_or(|n| n == 0)
     {
         tokio::task::yield_now().await;
     }

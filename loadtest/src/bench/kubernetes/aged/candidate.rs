@@ -4,6 +4,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use anyhow::ensure;
 use harness::{Member, command, run};
 use model::{Millis, format_duration};
 
@@ -106,25 +107,18 @@ impl RunningSystem {
         self.receiver.client.post("/-/reload").await.map(drop)
     }
 
-    /// Returns the sum of all series of the metric `name` on the system's own pages.
+    /// Returns the sum of all series of the metric `name` on the system's own pages, which must have one.
     pub(super) async fn metric_sum(&self, name: &str) -> anyhow::Result<f64> {
         let clients = match self.receiver.processes.cluster() {
             Some(cluster) => cluster.members()?.iter().map(Member::api).collect(),
             None => vec![self.receiver.client.clone()],
         };
-        let mut sum = 0.0;
+        let mut sums: Vec<f64> = Vec::new();
         for client in clients {
-            let page = client.body("/metrics").await?;
-            for (series, value) in str::from_utf8(&page)?
-                .lines()
-                .filter_map(|line| line.rsplit_once(' '))
-            {
-                if series.split('{').next() == Some(name) {
-                    sum += value.parse::<f64>()?;
-                }
-            }
+            sums.extend(client.find_metric_sum(name).await?);
         }
-        Ok(sum)
+        ensure!(!sums.is_empty(), "no process has the metric {name}");
+        Ok(sums.iter().sum())
     }
 
     pub(super) fn peak_mebibytes(&self) -> anyhow::Result<f64> {

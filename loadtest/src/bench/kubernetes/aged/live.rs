@@ -88,7 +88,13 @@ async fn measure_rounds(trial: &Trial<'_>, system: &RunningSystem) -> anyhow::Re
     let intervals = groups.iter().filter_map(|group| group["interval"].as_f64());
     let rounds_per_cycle = (intervals.fold(interval, f64::max) / interval).ceil() as u32;
     let n_rounds = N_MEASURED.next_multiple_of(rounds_per_cycle);
-    let n_evaluations = || system.metric_sum("prometheus_rule_evaluations_total");
+    let n_evaluations = async || {
+        // The metric has a series for each group.
+        if groups.is_empty() {
+            return anyhow::Ok(0.0);
+        }
+        system.metric_sum("prometheus_rule_evaluations_total").await
+    };
     let before = n_evaluations().await?;
     let (mut costs, after) =
         tokio::try_join!(trial.measure_rounds(&system.receiver, n_rounds), async {

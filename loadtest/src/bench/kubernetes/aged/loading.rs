@@ -113,7 +113,10 @@ impl<'l> Loading<'l> {
         let start_time = begun.elapsed();
         self.settle(kind, &system.receiver).await?;
         let peak = load_peak.max(system.peak_mebibytes()?);
-        let n_unsealed = system.metric_sum("pleiades_ingester_unsealed_days").await?;
+        let n_unsealed = match kind {
+            System::Pleiades => system.metric_sum("pleiades_ingester_unsealed_days").await?,
+            System::Prometheus | System::VictoriaMetrics => 0.0,
+        };
         if n_unsealed > 0.0 {
             print_line(&format!(
                 "  the ingesters are idle, but {n_unsealed} days are not sealed"
