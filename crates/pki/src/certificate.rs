@@ -14,7 +14,10 @@ use x509_cert::{
         Any, Decode as _, Encode as _,
         oid::{AssociatedOid as _, db::rfc5280},
     },
-    ext::pkix::{BasicConstraints, ExtendedKeyUsage, KeyUsage, NameConstraints, SubjectAltName},
+    ext::pkix::{
+        BasicConstraints, ExtendedKeyUsage, KeyUsage, NameConstraints, SubjectAltName,
+        name::GeneralName,
+    },
     spki::AlgorithmIdentifierOwned,
 };
 
@@ -119,6 +122,13 @@ impl Certificate {
             Ok(None) => Ok(()),
             Ok(Some((_, usage))) if usage.0.iter().any(|usage| allowed.contains(usage)) => Ok(()),
             _ => Err(CertificateError::InvalidPurpose),
+        }
+    }
+
+    pub(crate) fn alternative_names(&self) -> Vec<GeneralName> {
+        match self.fields().get_extension::<SubjectAltName>() {
+            Ok(Some((_, names))) => names.0,
+            _ => Vec::new(),
         }
     }
 

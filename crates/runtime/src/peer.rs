@@ -1,11 +1,8 @@
 //! The other end of a connection.
 use std::{net::SocketAddr, sync::Arc};
 
-use rustls::{
-    client::verify_server_name,
-    pki_types::{CertificateDer, ServerName},
-    server::ParsedCertificate,
-};
+use pki::ClientNames;
+use rustls::pki_types::CertificateDer;
 
 /// The DNS name in the certificates of all members of a cluster.
 ///
@@ -17,7 +14,8 @@ pub const CLUSTER_NAME: &str = "pleiades";
 #[derive(Clone, Debug, Default)]
 pub struct Peer {
     address: Option<SocketAddr>,
-    certificate: Option<Arc<CertificateDer<'static>>>,
+    /// `None` without a certificate.
+    names: Option<Arc<ClientNames>>,
 }
 
 impl Peer {
@@ -25,7 +23,7 @@ impl Peer {
     pub(crate) fn at(address: SocketAddr) -> Self {
         Self {
             address: Some(address),
-            certificate: None,
+            names: None,
         }
     }
 
@@ -33,14 +31,14 @@ impl Peer {
     #[must_use]
     pub fn with_certificate(self, certificate: CertificateDer<'static>) -> Self {
         Self {
-            certificate: Some(Arc::new(certificate)),
+            names: Some(Arc::new(ClientNames::of(&certificate))),
             ..self
         }
     }
 
     /// Returns whether the peer has a verified certificate.
     pub fn has_certificate(&self) -> bool {
-        self.certificate.is_some()
+        self.names.is_some()
     }
 
     /// Returns the address, if the network has addresses.
@@ -48,14 +46,37 @@ impl Peer {
         self.address
     }
 
-    /// Returns whether the peer may claim the DNS name `name`: its certificate has it, or the connection is not encrypted,
+    /// Returns whether the peer may claim `name`: its certificate has exactly that name, or the connection is not encrypted,
     /// where nothing can be proved.
     pub fn may_claim(&self, name: &str) -> bool {
-        let Some(certificate) = &self.certificate else {
-            return true;
-        };
-        let parsed = ParsedCertificate::try_from(&**certificate);
-        let name = ServerName::try_from(name);
-        matches!((parsed, name), (Ok(parsed), Ok(name)) if verify_server_name(&parsed, &name).is_ok())
+        self.names.as_ref().is_none_or(|names| names.contains(name))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::SystemTime;
+
+    use pki::Identity;
+    use rustls::pki_types::pem::PemObject as _;
+
+    use super::*;
+
+    #[test]
+    fn a_certificate_proves_only_the_names_that_it_spells_out() {
+        let names = ["*.corp.test", "East.corp.test", "127.0.0.2", "::2"];
+        let issued = Identity::authority()
+            .unwrap()
+            .issue(&names, SystemTime::now());
+        let der = CertificateDer::from_pem_slice(issued.unwrap().certificate.as_bytes());
+        let peer = Peer::default().with_certificate(der.unwrap());
+        for name in names.into_iter().chain(["east.corp.test.", "0::2"]) {
+            assert!(peer.may_claim(name), "{name}");
+        }
+        for name in ["ops.corp.test", "corp.test", "*.test", "127.0.0.3", ""] {
+            assert!(!peer.may_claim(name), "{name}");
+        }
+        let unreadable = Peer::default().with_certificate(vec![0].into());
+        assert!(!unreadable.may_claim("east.corp.test"));
     }
 }
