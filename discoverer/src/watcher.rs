@@ -57,6 +57,7 @@ impl Watcher {
         let new_deletions = deletions.filter(|d| d.number > self.last_deletion);
         let message = v1::ClusterState {
             has_reload_failed: false,
+            awaits_teams: false,
             version: state.version,
             epoch: state.epoch(),
             replication_factor: state.replication.map_or(0, |r| r.get() as u32),

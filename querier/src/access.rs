@@ -212,14 +212,16 @@ impl Guard {
             let mut cluster = self.cluster.clone();
             let _ = timeout(STARTUP, cluster.wait_for(is_configured)).await;
         }
-        let why = match self.committed() {
+        let cluster = Arc::clone(&self.cluster.borrow());
+        let why = match self.teams.of(&cluster) {
             CommittedTeams::Some(file) => return Ok(Some(file)),
-            CommittedTeams::None => return Ok(None),
-            _ if is_configured(&self.cluster.borrow()) => {
-                "this querier cannot read the teams file; upgrade it"
+            _ if cluster.awaits_teams && !self.is_dry_run => {
+                "--teams.file is not in force yet; if this lasts, check that all discoverers have the flag, and read the log of their leader"
             }
+            CommittedTeams::None => return Ok(None),
+            _ if is_configured(&cluster) => "this querier cannot read the teams file; upgrade it",
             _ if !is_needed => return Ok(None),
-            _ if self.cluster.borrow().version == 0 => {
+            _ if cluster.version == 0 => {
                 "no discoverer has reported the members of the cluster yet"
             }
             _ => "the configuration is not known yet",

@@ -22,9 +22,10 @@ pub(crate) async fn of_querier(mut view: View) {
     }
 }
 
-/// Returns once a process with all roles has applied its configuration, answers from its storage, and accepts pushes.
+/// Returns once a process with all roles has applied its configuration and its teams file, answers from its storage, and accepts pushes.
 pub(crate) async fn of_process(mut view: View, local: LocalServices) {
     until_configured(&mut view).await;
+    let _ = view.cluster.wait_for(|cluster| !cluster.awaits_teams).await;
     while !has_local_ingester(&view, &local) {
         sleep(POLL).await;
     }

@@ -51,6 +51,7 @@ impl cluster_cache_server::ClusterCache for ClusterCache {
         }
         let message = move || v1::ClusterState {
             config: (cluster.config.as_deref()).and_then(|all| readable_config(role, all.clone())),
+            awaits_teams: cluster.awaits_teams,
             ..cluster.message()
         };
         Ok(Response::new(self.offload.run(message).await))

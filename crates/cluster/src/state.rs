@@ -25,6 +25,8 @@ pub struct Cluster {
     pub config: Option<Arc<v1::ConfigBundle>>,
     /// Whether the configuration files were invalid when the watched discoverer last read them.
     pub has_reload_failed: bool,
+    /// Whether the watched discoverer has a teams file while `config` has none. Queriers then admit nobody.
+    pub awaits_teams: bool,
     /// The name of the leading discoverer, or empty.
     pub leader: String,
     /// The load that each member reported with its last heartbeat; empty unless a leader is watched.
@@ -154,6 +156,7 @@ impl Cluster {
             replicas,
             config: message.config.map(Arc::new).or_else(|| self.config.clone()),
             has_reload_failed: message.has_reload_failed,
+            awaits_teams: message.awaits_teams,
             leader: message.leader,
             loads: message.loads,
             last_deletion: message.last_deletion,

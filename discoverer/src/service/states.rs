@@ -91,6 +91,8 @@ impl Updates for StateUpdates {
         let leader = self.service.group.leader_id(&self.service.id);
         let mut message = self.watcher.message(&state, leader, loads);
         message.has_reload_failed = self.service.reloader.metrics.has_reload_failed();
+        message.awaits_teams =
+            self.service.reloader.source.teams_path.is_some() && !state.has_teams();
         if self.role != v1::Role::Ingester {
             message.deletions.clear();
         }

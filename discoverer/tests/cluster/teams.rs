@@ -50,10 +50,12 @@ async fn teams_wait_for_a_member_of_an_earlier_release_and_then_keep_it_out() {
     let refused = reload().await.unwrap_err();
     let wanted = "the member querier-0 is of a release that would ignore the file";
     assert!(refused.message().contains(wanted), "{refused}");
+    cluster_when(&member, |c| c.awaits_teams).await;
 
     heartbeats.abort();
     sleep(Duration::from_secs(30)).await;
     reload().await.unwrap();
+    cluster_when(&member, |c| !c.awaits_teams).await;
     assert_eq!(join().await.unwrap_err().code(), Code::PermissionDenied);
     let states = discoverers.on_leader(|mut client| async move {
         let request = v1::WatchRequest {

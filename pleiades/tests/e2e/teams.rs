@@ -1,5 +1,6 @@
 //! Logins, permissions and limits of teams. `archive/teams.rs` shows that no answer depends on another team.
 mod certificates;
+mod first_start;
 mod kubernetes;
 mod oidc;
 
