@@ -146,18 +146,14 @@ impl Archive {
         }
         if !job.expiry.as_ref().is_some_and(Expiry::has_all) {
             let mut holes = self.gather_disks(scratch, job, situation).await?;
-            // Disks without a hole have all that older packs have.
-            for input in inputs
-                .iter()
-                .filter(|_| !holes.is_empty())
-                .collect::<Vec<_>>()
-            {
-                if input.is_present {
-                    self.gather_pack(scratch, job, input, catalog).await?;
-                    holes = holes.difference(&input.complete());
+            // A disk that was put back to a snapshot reports no hole, and yet lacks rows that the inputs have.
+            for input in &inputs {
+                if !input.is_present {
+                    continue;
                 }
-                if input.is_present
-                    && input.name.span == job.span
+                self.gather_pack(scratch, job, input, catalog).await?;
+                holes = holes.difference(&input.complete());
+                if input.name.span == job.span
                     && name.pairs().difference(&input.name.pairs()).is_empty()
                 {
                     for (node, number) in &input.receipt.disks {
