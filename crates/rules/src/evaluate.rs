@@ -335,10 +335,10 @@ impl<'a, S: Source> Attempt<'a, S> {
             .written
             .update(WrittenSeries::of(&self.output.samples), |_| false);
         // While the rule waited or its query hung, another ruler may have reported a later start. The next evaluation shows whether an end
-        // is still true. A rule that is always slow cannot wait for that.
+        // is still true. That one sends it even if it is late too, since a slow group may never be on time.
         let progress = &state.progress;
         let is_behind = self.source.now() >= self.at + group.interval
-            && (progress.waiting.is_some() || progress.took < group.interval);
+            && (progress.waiting.is_some() || !progress.was_late(group));
         self.output.notifications = if is_behind {
             state.alerts.notify_firing(self.at, group)
         } else {

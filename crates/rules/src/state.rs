@@ -61,6 +61,13 @@ impl Progress {
         let done = slot..=slot + group.interval + group.interval;
         self.evaluated_at.is_none_or(|at| !done.contains(&at))
     }
+
+    /// Returns true if the last attempt ended when the next evaluation of `group` was already due. The time of the earlier rules of the group
+    /// counts, and so does the wait for scrapes.
+    pub(crate) fn was_late(&self, group: &Group) -> bool {
+        let last = self.evaluated_at.zip(self.attempted_at);
+        last.is_some_and(|(slot, began)| began + self.took >= slot + group.interval)
+    }
 }
 
 /// What another evaluator needs to continue a rule.

@@ -175,3 +175,19 @@ fn an_alert_keeps_firing_and_is_sent_again_when_the_clock_is_set_back() {
     assert_eq!(ruler.summary(), ["firing a"]);
     assert!(ruler.notifications()[0].starts_at < ruler.now());
 }
+
+#[test]
+fn a_group_that_takes_longer_than_its_interval_delays_a_resolution_by_one_evaluation() {
+    let rules = "{record: r, expr: up}, {record: s, expr: up}, {alert: A, expr: up == 0}";
+    let mut ruler = Ruler::new(&group(rules));
+    ruler.set(UP, 0.0);
+    ruler.run(20);
+    ruler.sent();
+    // Each query fits into the interval, and the three together do not.
+    ruler.store.0.lock().latency = Millis::from_seconds(4);
+    ruler.set(UP, 1.0);
+    ruler.run(10);
+    assert_eq!(ruler.sent(), NOTHING);
+    ruler.run(10);
+    assert_eq!(ruler.sent(), [r#"resolved {alertname="A", job="a"} {}"#]);
+}
