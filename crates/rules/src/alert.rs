@@ -179,6 +179,11 @@ impl Alerts {
         self.0.get(labels).filter(|a| a.resolved_at.is_none())
     }
 
+    /// Returns true if an alert has `labels`, even a resolved one.
+    pub(crate) fn contains(&self, labels: &Labels) -> bool {
+        self.0.contains_key(labels)
+    }
+
     pub(crate) fn insert(&mut self, alert: Alert) {
         self.0.insert(alert.labels.clone(), alert);
     }

@@ -92,7 +92,7 @@ impl RuleState {
     }
 
     /// Continues with the state that another evaluator of `rule` has reached, unless this one is further. A state
-    /// from a clock that is ahead of `now` counts as the older one.
+    /// from a clock that is ahead of `now` counts as the older one. The older state contributes only its inherited alerts.
     pub fn adopt(&mut self, group: &Group, rule: &Rule, other: Handover, now: Timestamp) {
         let order = |progress: &Progress| {
             let is_current = progress.attempted_at.map(|at| !at.is_ahead_of(now));
@@ -106,8 +106,9 @@ impl RuleState {
                 self.written.forget(group, rule, at);
                 self.last_result = Arc::default();
             }
-            (self.progress, self.alerts, self.restored) =
-                (other.progress, other.alerts, Vec::new());
+            (self.progress, self.restored) = (other.progress, Vec::new());
+            let older = std::mem::replace(&mut self.alerts, other.alerts);
+            self.keep_inherited(rule, &older);
         } else if self.progress.attempted_at.is_none() {
             // The rule is new. Only a process that ran before the edit knows what it has inherited.
             self.written.inherit(WrittenSeries::of(
@@ -115,12 +116,27 @@ impl RuleState {
             ));
             self.alerts.inherit(other.alerts);
         } else {
+            self.keep_inherited(rule, &other.alerts);
             return;
         }
         other
             .origins
             .into_iter()
             .for_each(|origin| self.written.add(origin));
+    }
+
+    /// Adds the firing alerts of an `older` state that come from a rule with other labels, unless this state has them, resolved or not.
+    ///
+    /// A process that started during the edit may evaluate `rule` before it hears of these alerts, and cannot restore them. They stay until an
+    /// evaluation resolves them.
+    fn keep_inherited(&mut self, rule: &Rule, older: &Alerts) {
+        for alert in older.active().filter(|alert| alert.fired_at.is_some()) {
+            if !rule.may_produce(&alert.labels) && !self.alerts.contains(&alert.labels) {
+                let samples = alert.samples(Timestamp::default());
+                self.written.extend(samples.map(|(labels, ..)| labels));
+                self.alerts.insert(alert.clone());
+            }
+        }
     }
 
     /// Moves the times that have not come yet to before the evaluation for `at`, if the clock was set back since the last attempt.

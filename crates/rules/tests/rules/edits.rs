@@ -1,5 +1,5 @@
 //! Changes of rule files.
-use crate::support::{NOTHING, Ruler, group};
+use crate::support::{NOTHING, Ruler, group, send_states};
 
 const ALERT: &str = "{alert: A, expr: up == 0, for: 30s, labels: {severity: page}}";
 const RECORD: &str = "{record: r, expr: up}";
@@ -163,6 +163,32 @@ fn a_process_that_starts_right_after_an_edit_ends_what_the_old_rules_have_left()
             ruler.sent(),
             [r#"resolved {alertname="A", job="a", team="old"} {}"#]
         );
+    }
+}
+
+#[test]
+fn a_process_that_evaluates_a_relabeled_rule_before_it_hears_of_the_old_alert_resolves_it_once() {
+    let edited = group(&ALERT.replace("page", "mail").replace("30s", "1h"));
+    for does_standby_hear_first in [false, true] {
+        let mut ruler = running(&group(ALERT));
+        ruler.load(&edited);
+        let mut standby = ruler.rules.clone();
+        ruler.crash();
+        ruler.load(&edited);
+        ruler.run(10);
+        if does_standby_hear_first {
+            send_states(&ruler.rules, &mut standby);
+        }
+        for _ in 0..2 {
+            send_states(&standby, &mut ruler.rules);
+            ruler.run(10);
+        }
+        let resolved = r#"resolved {alertname="A", job="a", severity="page"} {}"#;
+        assert_eq!(ruler.sent(), [resolved]);
+        assert_eq!(ruler.query(r#"{severity="page"}"#), NOTHING);
+        send_states(&ruler.rules, &mut standby);
+        ruler.rules = standby;
+        assert_eq!(ruler.summary(), ["pending a"]);
     }
 }
 

@@ -220,6 +220,16 @@ pub(crate) fn parse_groups(groups: &str) -> Vec<rules::Group> {
     rules::groups(&config, rules::AlertTiming::default()).unwrap()
 }
 
+/// Passes all states of one process to another one with the same rules.
+pub(crate) fn send_states(from: &RuleSet, to: &mut RuleSet) {
+    for (sent, own) in from.groups.values().zip(to.groups.values_mut()) {
+        for (index, rule) in own.group.rules.iter().enumerate() {
+            let state = sent.rules[index].handover();
+            own.rules[index].adopt(&own.group, rule, state, Timestamp::MAX);
+        }
+    }
+}
+
 impl Ruler {
     /// Starts with a file that has `groups`.
     pub(crate) fn new(groups: &str) -> Self {
