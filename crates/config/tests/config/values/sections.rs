@@ -1,7 +1,7 @@
 //! All sections except the scrape jobs.
 use expect_test::expect;
 
-use crate::{check, shop};
+use super::{check, shop};
 
 #[test]
 fn global() {

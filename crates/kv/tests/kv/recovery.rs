@@ -63,23 +63,20 @@ fn all(db: &Tsdb) -> Vec<GroupSlice> {
     slices
 }
 
-/// Not a test by itself: [`nothing_is_lost_when_the_process_is_killed`] starts it as the process that dies.
-#[test]
-fn victim() {
-    let Ok(path) = std::env::var(VICTIM) else {
-        return;
-    };
-    let db = database(Path::new(&path), 0);
-    run(&db, 0, 5 * HOUR + 17 * MINUTE);
-    // No destructor runs, and nothing is flushed or closed.
-    std::process::abort();
-}
-
 #[test]
 fn nothing_is_lost_when_the_process_is_killed() {
+    if let Ok(path) = std::env::var(VICTIM) {
+        let db = database(Path::new(&path), 0);
+        run(&db, 0, 5 * HOUR + 17 * MINUTE);
+        // No destructor runs, and nothing is flushed or closed.
+        std::process::abort();
+    }
     let folder = tempfile::tempdir().unwrap();
     let status = Command::new(std::env::current_exe().unwrap())
-        .args(["--exact", "victim"])
+        .args([
+            "--exact",
+            "recovery::nothing_is_lost_when_the_process_is_killed",
+        ])
         .env(VICTIM, folder.path())
         .status()
         .unwrap();

@@ -1,11 +1,8 @@
 //! Tests samples that are combined from several lines of a page.
-mod common;
-mod show;
-
-use common::PageError;
 use expect_test::{Expect, expect};
 use exposition::{Encoding, Format, HistogramOptions, Item, read_combined};
-use show::show;
+
+use crate::{common::PageError, show::show};
 
 #[track_caller]
 fn check(

@@ -1,10 +1,9 @@
 //! Describes the page `testdata/exposition/protobuf.pb`.
 //!
-//! To regenerate the file, run `UPDATE_EXPECT=1 cargo test -p exposition --test protobuf_page`.
-mod client;
-
-use client::*;
+//! To regenerate the file, run `UPDATE_EXPECT=1 cargo test -p exposition protobuf_page`.
 use prost::Message;
+
+use crate::client::*;
 
 fn labels(pairs: &[(&str, &str)]) -> Vec<LabelPair> {
     let pair = |&(name, value): &(&str, &str)| LabelPair {

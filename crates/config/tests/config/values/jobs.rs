@@ -2,7 +2,7 @@
 use config::{Discovery, targets};
 use expect_test::expect;
 
-use crate::{check, job, shop};
+use super::{check, job, shop};
 
 #[test]
 fn a_job_inherits_from_global() {

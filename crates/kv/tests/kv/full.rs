@@ -102,13 +102,8 @@ fn open(path: &Path, now: i64) -> (Arc<Db>, Tsdb) {
     (store, db)
 }
 
-/// Not a test by itself: [`a_full_disk_fails_only_appends`] runs it on the small disk.
-#[test]
-fn inside() {
-    let Some(disk) = std::env::var_os(INSIDE) else {
-        return;
-    };
-    let disk = Path::new(&disk);
+/// Runs in a process of its own, which has a small file system at `disk`.
+fn fill_and_free(disk: &Path) {
     // The disk becomes full while files of new families, the log or tables are written.
     for room in [512 << 10, 2 << 20] {
         fill(disk, room);
@@ -175,17 +170,18 @@ fn fill(disk: &Path, room: u64) {
 
 #[test]
 fn a_full_disk_fails_only_appends() {
-    if !testdata::has_user_namespaces() {
-        return;
+    if let Ok(path) = std::env::var(INSIDE) {
+        return fill_and_free(Path::new(&path));
     }
     let folder = tempfile::tempdir().unwrap();
-    let script = "mount -t tmpfs -o \"$1\" tmpfs \"$2\" && exec \"$3\" --exact inside --nocapture";
-    let status = Command::new("unshare")
+    let script = "mount -t tmpfs -o \"$1\" tmpfs \"$2\" && exec \"$3\" --exact full::a_full_disk_fails_only_appends --nocapture";
+    let output = Command::new("unshare")
         .args(["-rm", "sh", "-c", script, "sh", SIZE])
         .arg(folder.path())
         .arg(std::env::current_exe().unwrap())
         .env(INSIDE, folder.path())
-        .status()
+        .output()
         .unwrap();
-    assert!(status.success());
+    let printed = String::from_utf8([output.stdout, output.stderr].concat()).unwrap();
+    assert!(printed.contains("ok. 1 passed"), "{printed}");
 }

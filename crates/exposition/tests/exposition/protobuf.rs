@@ -1,15 +1,11 @@
 //! Tests protobuf pages that prost has encoded.
-mod client;
-mod common;
-mod show;
-
-use client::*;
 use expect_test::{Expect, expect};
 use exposition::{Encoding, HistogramOptions, Item, SyntaxError, read_protobuf};
 use model::Labels;
 use proptest::prelude::*;
 use prost::Message;
-use show::show;
+
+use crate::{client::*, show::show};
 
 const NATIVE: HistogramOptions = HistogramOptions {
     native: true,

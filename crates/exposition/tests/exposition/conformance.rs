@@ -1,18 +1,17 @@
 //! Compares the parsed content of recorded and unusual pages with what Prometheus stored for them.
-mod common;
-
 use std::{
     collections::BTreeMap,
     path::{Path, PathBuf},
 };
 
-use common::PageError;
 use exposition::{
     EXEMPLAR_LABELS_LIMIT, Encoding, Entry, HistogramOptions, Item, Sample, choose_format,
     exemplar_labels_length,
 };
 use model::{Labels, METRIC_NAME, NameValidation};
 use serde_json::Value;
+
+use crate::common::{self, PageError};
 
 /// Returns the JSON objects of `file`, one from each line.
 fn json_samples(file: &Path) -> Vec<Value> {

@@ -1,10 +1,8 @@
 //! Tests the entries of valid text pages.
-mod common;
-mod show;
-
 use expect_test::{Expect, expect};
 use exposition::{Encoding, Entry, Format, HistogramOptions, Parser};
-use show::show;
+
+use crate::show::show;
 
 #[track_caller]
 fn check(format: Format, page: &str, expected: Expect) {

@@ -1,10 +1,8 @@
 //! Compares the entries of small and unusual pages of every format with the expected ones in `testdata/exposition`.
-mod common;
-mod show;
-
 use expect_test::expect_file;
 use exposition::{Encoding, Format, HistogramOptions, ScrapeProtocol, choose_format};
-use show::show;
+
+use crate::show::show;
 
 const CLASSIC: HistogramOptions = HistogramOptions {
     native: false,

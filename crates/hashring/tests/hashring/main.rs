@@ -1,0 +1,3 @@
+//! Placement of shards and their replicas.
+mod place;
+mod replicas;

@@ -1,0 +1,5 @@
+//! The time series database on RocksDB and a real disk.
+mod damage;
+mod estimate;
+mod full;
+mod recovery;

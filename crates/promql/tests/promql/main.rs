@@ -1,0 +1,4 @@
+//! Parsing and evaluation through the public interface.
+mod coverage;
+mod parse;
+mod promqltest;

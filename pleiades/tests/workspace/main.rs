@@ -1,0 +1,4 @@
+//! The workspace as a whole: its layers, its documentation, and its roles working together.
+mod architecture;
+mod docs;
+mod floors;
