@@ -4,7 +4,7 @@
 //! oldest slot that they have written since. The steps before that slot are what an evaluation would return now.
 use std::{num::NonZeroU64, sync::Arc};
 
-use model::{DataVersion, Millis, NodeId, Series, Steps, TimeRange, Timestamp};
+use model::{DataVersion, DynSort as _, Millis, NodeId, Series, Steps, TimeRange, Timestamp};
 use promql::Plan;
 use quick_cache::Weighter;
 
@@ -102,7 +102,7 @@ impl Entry {
 /// Sorts `all` by labels, and appends each series to an earlier one with the same labels.
 pub(crate) fn join(all: impl Iterator<Item = Series>) -> Vec<Series> {
     let mut all = Vec::from_iter(all);
-    all.sort_by(|a, b| a.labels.cmp(&b.labels));
+    all.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
     all.dedup_by(|later, earlier| {
         let is_same = later.labels == earlier.labels;
         if is_same {

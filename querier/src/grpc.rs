@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use foldhash::HashMap;
-use model::{Labels, Matcher, Millis, Steps, Timestamp, Value};
+use model::{DynSort as _, Labels, Matcher, Millis, Steps, Timestamp, Value};
 use promql::{EvalError, QueryValue, VectorSample};
 use proto::v1::{self, querier_server::Querier};
 use tonic::{Request, Response, Status};
@@ -83,7 +83,7 @@ fn response(answer: Answer, known: &[u64]) -> Result<v1::InstantResponse, Status
         QueryValue::Vector(mut samples) => {
             if !known.is_empty() {
                 (known_indexes, known_values) = take_known(&mut samples, known);
-                samples.sort_by(|a, b| a.labels.cmp(&b.labels));
+                samples.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
             }
             let message = |s: &VectorSample| {
                 let (value, histogram) = match &s.value {

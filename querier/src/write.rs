@@ -10,7 +10,9 @@ use std::sync::Arc;
 
 use cluster::{KnownSeries, Push, PushedSeries};
 use foldhash::HashSet;
-use model::{Fingerprint, HistogramSample, Labels, Metadata, Millis, SeriesId, Timestamp};
+use model::{
+    DynSort as _, Fingerprint, HistogramSample, Labels, Metadata, Millis, SeriesId, Timestamp,
+};
 use proto::v1;
 use remote::{Budget, DecodeError, FieldError, LabelsError, Reserve, TimeSeries, Version};
 
@@ -293,7 +295,7 @@ impl ValidatedRequest {
         }
         let mut exemplars = std::mem::take(&mut series.exemplars);
         exemplars.retain(|exemplar| exemplar.at <= latest);
-        series.starts.sort_by_key(|start| start.at);
+        series.starts.dyn_sort_by_key(|start| start.at);
         (samples.len() + histograms.len() + exemplars.len() > 0).then(|| PushedSeries {
             labels,
             samples,

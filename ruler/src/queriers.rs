@@ -9,7 +9,9 @@ use std::{
 };
 
 use cluster::Cluster;
-use model::{Fingerprint, Labels, Matcher, Millis, Sample, TimeRange, Timestamp, Value};
+use model::{
+    DynSort as _, Fingerprint, Labels, Matcher, Millis, Sample, TimeRange, Timestamp, Value,
+};
 use parking_lot::Mutex;
 use promql::ast::VectorSelector;
 use proto::{
@@ -75,7 +77,7 @@ impl Queriers {
         let mut all: Vec<_> = members
             .chain(self.others.iter().map(|other| (true, other)))
             .collect();
-        all.sort_by_key(|(is_doubtful, address)| (**address != *preferred, *is_doubtful));
+        all.dyn_sort_by_key(|(is_doubtful, address)| (**address != *preferred, *is_doubtful));
         all.into_iter()
             .map(|(_, address)| address.clone())
             .collect()

@@ -27,6 +27,7 @@ mod sample;
 mod series_id;
 mod shard;
 mod shrink;
+mod sort;
 mod sparse;
 mod summary;
 mod target;
@@ -64,6 +65,7 @@ pub use sample::{
 pub use series_id::{Fingerprint, SamplesById, SeriesId};
 pub use shard::{GroupKey, N_SHARDS, ReplicationFactor, Shard};
 pub use shrink::shrink_to_len;
+pub use sort::DynSort;
 pub use sparse::SparseColumn;
 pub use summary::{GroupContent, GroupSummary, InstanceHash, LabelSetHash, RowRun, SummaryOptions};
 pub use target::{Target, TargetOverrides, TargetSettings};

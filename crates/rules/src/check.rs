@@ -1,7 +1,7 @@
 //! Finds what keeps a rule from having results: selectors without series, and joins without pairs.
 use std::collections::{BTreeMap, BTreeSet};
 
-use model::{Labels, METRIC_NAME, MatchOp, Matcher, Millis, Steps, quote::quote};
+use model::{DynSort as _, Labels, METRIC_NAME, MatchOp, Matcher, Millis, Steps, quote::quote};
 use promql::ast::{Binary, BinaryOp, Expr, Fill, MatrixSelector, Node, ValueType, VectorSelector};
 use promql::functions::Function;
 
@@ -116,7 +116,7 @@ impl<'a> Checker<'a> {
             return Ok(None);
         }
         let (mut matchers, mut index) = (selector.to_vec(), 0);
-        matchers.sort_by_key(|matcher| (matcher.matches(""), matcher.name() != METRIC_NAME));
+        matchers.dyn_sort_by_key(|matcher| (matcher.matches(""), matcher.name() != METRIC_NAME));
         while index + 1 < matchers.len() && exists(&matchers[..=index])? {
             index += 1;
         }

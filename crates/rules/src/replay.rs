@@ -14,7 +14,7 @@ mod recorder;
 
 use std::collections::BTreeSet;
 
-use model::{Millis, Series, Steps, TimeRange, Timestamp};
+use model::{DynSort as _, Millis, Series, Steps, TimeRange, Timestamp};
 use promql::{QueryOptions, ast::Expr};
 
 pub use self::{
@@ -338,7 +338,7 @@ impl<'a> Replay<'a> {
                 let mut rivals = Vec::from_iter(self.inputs.iter_mut().filter(|(other, _)| {
                     member.is_rival_of(other.member) && member.place < other.member.place
                 }));
-                rivals.sort_by_key(|(rival, _)| rival.member.place);
+                rivals.dyn_sort_by_key(|(rival, _)| rival.member.place);
                 for (rival, recorder) in rivals {
                     recorder.take_over(rival.member.rule, &mut recorded);
                 }

@@ -13,7 +13,7 @@ use std::{
     sync::Arc,
 };
 
-use model::{Exemplar, Labels, Matcher, TimeRange, Timestamp};
+use model::{DynSort as _, Exemplar, Labels, Matcher, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use store::{Batch, KeyRange, Store};
 
@@ -198,7 +198,7 @@ impl Exemplars {
             }
         }
         found.retain(|_, exemplars| {
-            exemplars.sort_by_key(|exemplar| exemplar.at);
+            exemplars.dyn_sort_by_key(|exemplar| exemplar.at);
             !exemplars.is_empty()
         });
         found

@@ -9,8 +9,8 @@ use std::{borrow::Cow, ops::Range, sync::Arc};
 
 use column::Values;
 use model::{
-    GroupKey, GroupSlice, Histogram, Labels, Presence, RowHeader, SeriesSlice, SparseColumn,
-    TimeRange, Timestamp,
+    DynSort as _, GroupKey, GroupSlice, Histogram, Labels, Presence, RowHeader, SeriesSlice,
+    SparseColumn, TimeRange, Timestamp,
 };
 
 use crate::row::{DictionaryId, OWN_TIME, Ordinal};
@@ -341,7 +341,7 @@ pub(crate) fn slice<'a>(
     mut labels: impl FnMut(DictionaryId, Ordinal) -> Option<&'a Labels>,
 ) -> GroupSlice {
     // In this order most columns are merged by appending.
-    tables.sort_by_key(|table| table.rows.first().map(|row| row.slot));
+    tables.dyn_sort_by_key(|table| table.rows.first().map(|row| row.slot));
     let mut merged = merge_rows(&tables);
     merged.keep(&range.select(&merged.rows, &tables, &merged.mappings));
     let MergedRows { rows, mappings } = merged;

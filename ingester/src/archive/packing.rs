@@ -7,7 +7,7 @@ use ::archive::{
 };
 use cluster::Cluster;
 use futures::{StreamExt as _, TryStreamExt as _, future::join_all, stream};
-use model::{NodeId, Timestamp};
+use model::{DynSort as _, NodeId, Timestamp};
 use proto::v1::{self, archive_client::ArchiveClient};
 use tokio::time::{Instant, sleep, timeout};
 use tonic::Code;
@@ -74,7 +74,7 @@ impl Packer {
         let members = cluster.members_of(v1::Role::Ingester);
         let answers = join_all(members.map(|member| self.ask(member))).await;
         let mut sources = Vec::from_iter(answers.into_iter().flatten());
-        sources.sort_by_key(|source| source.node != archive.node.id());
+        sources.dyn_sort_by_key(|source| source.node != archive.node.id());
         let catalog = archive.catalog_since(Instant::now()).await.ok()?;
         let owner = archive.ownership(&catalog)?;
         let mut disks = self.disks(&sources, &cluster);

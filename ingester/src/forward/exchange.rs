@@ -2,7 +2,7 @@
 use cluster::Cluster;
 use coverage::{Coverage, ShardSet};
 use futures::future::join_all;
-use model::{NodeId, Timestamp};
+use model::{DynSort as _, NodeId, Timestamp};
 use proto::v1;
 
 use super::{Forwarding, peers::Peer, position::Position, queue::Queue};
@@ -48,7 +48,7 @@ impl Forwarding {
         });
         peers.retain(|peer| all.iter().any(|report| report.node == peer.node));
         all.push(self.report(queue));
-        all.sort_by_key(|report| report.node);
+        all.dyn_sort_by_key(|report| report.node);
         let lacks_healthy = (cluster.replicas.healthy_members())
             .any(|node| all.iter().all(|report| report.node != node));
         // If all have lost the discoverers at the same state, no writer skips any of them.

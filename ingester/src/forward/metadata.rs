@@ -1,7 +1,7 @@
 //! The metadata of metrics: beside each sample in version 2, and in requests of its own in version 1.
 use std::{collections::HashSet, sync::Arc};
 
-use model::{Metadata, Millis};
+use model::{DynSort as _, Metadata, Millis};
 use remote::{Encoder, Version};
 
 use super::{Forwarding, batch::Batch, endpoint::Endpoint};
@@ -12,7 +12,7 @@ pub(super) struct MetadataIndex(Vec<Arc<MetricMetadata>>);
 
 impl MetadataIndex {
     pub(super) fn new(mut all: Vec<Arc<MetricMetadata>>) -> Arc<Self> {
-        all.sort_by(|a, b| a.0.cmp(&b.0));
+        all.dyn_sort_by(|a, b| a.0.cmp(&b.0));
         Arc::new(Self(all))
     }
 

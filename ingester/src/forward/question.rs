@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use foldhash::{HashMap, HashSet};
-use model::{GroupKey, Labels, Millis, TimeRange, Timestamp};
+use model::{DynSort as _, GroupKey, Labels, Millis, TimeRange, Timestamp};
 use proto::v1;
 use tsdb::TsdbError;
 
@@ -98,7 +98,7 @@ impl Relations {
             answer.has_earlier_rows |= theirs.has_earlier_row;
             continued.extend(theirs.continued);
         }
-        continued.sort_by_key(|one| one.scraped_millis);
+        continued.dyn_sort_by_key(|one| one.scraped_millis);
         for one in continued {
             let scraped = Timestamp::from_millis(one.scraped_millis);
             (answer.continued).extend(one.series.into_iter().map(|series| (series, scraped)));
@@ -132,7 +132,7 @@ impl Forwarding {
             let last = rows.iter().rfind(|row| !is_end(row)).map(|row| row.at);
             scraped.extend(last.zip(queue.shared.lock().families.shared(other).cloned()));
         }
-        scraped.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
+        scraped.dyn_sort_by_key(|(at, _)| std::cmp::Reverse(*at));
         let mut named = HashSet::default();
         let message = |(at, series): (Timestamp, Arc<HashSet<u64>>)| v1::ScrapedSeries {
             scraped_millis: at.as_millis(),

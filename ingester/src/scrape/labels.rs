@@ -1,7 +1,9 @@
 //! From the labels on a page to the labels of a stored series: target labels, metric relabeling, limits.
 use std::sync::Arc;
 
-use model::{Labels, METRIC_NAME, NameValidation, RelabelRule, quote::quote, relabel_builder};
+use model::{
+    DynSort as _, Labels, METRIC_NAME, NameValidation, RelabelRule, quote::quote, relabel_builder,
+};
 
 /// The prefix of labels on a page that conflict with a label of the target.
 const EXPORTED: &str = "exported_";
@@ -98,7 +100,7 @@ impl LabelRules {
                 builder.set(name, value);
             }
             // Shorter names first, so that `exported_a` cannot take the name that `a` needs.
-            conflicts.sort_by_key(|(name, _)| name.len());
+            conflicts.dyn_sort_by_key(|(name, _)| name.len());
             for (name, value) in conflicts {
                 let mut name = format!("{EXPORTED}{name}");
                 while !builder.value(&name).is_empty() {

@@ -2,7 +2,7 @@
 use std::{cmp::Reverse, sync::Arc};
 
 use coverage::ShardSet;
-use model::Matcher;
+use model::{DynSort as _, Matcher};
 use proto::{WireError, v1};
 use tonic::Status;
 use tsdb::{CardinalityStats, LabelCardinality, LabelUsage, Tsdb};
@@ -64,7 +64,7 @@ pub(super) async fn stats(
 
 /// Returns the `limit` entries with the most series.
 fn largest(mut usage: Vec<LabelUsage>, limit: usize) -> Vec<v1::LabelUsage> {
-    usage.sort_by_key(|entry| Reverse(entry.n_series));
+    usage.dyn_sort_by_key(|entry| Reverse(entry.n_series));
     let message = |entry: LabelUsage| v1::LabelUsage {
         name: entry.name,
         n_series: entry.n_series,

@@ -8,8 +8,8 @@ use std::{
 };
 
 use model::{
-    Exemplar, GroupKey, HistogramSample, Labels, Outcome, Sample, SamplesById, Series,
-    StartTimestamp, Timestamp,
+    DynSort as _, Exemplar, GroupKey, HistogramSample, Labels, Outcome, Sample, SamplesById,
+    Series, StartTimestamp, Timestamp,
 };
 use proto::{SKIP_KEY, WriteKind, v1};
 use tonic::Status;
@@ -410,7 +410,7 @@ impl TryFrom<&v1::PushedSeries> for PushedSeries {
                 starts.push(StartTimestamp { at, start: *start });
             }
         }
-        starts.sort_by_key(|start| start.at);
+        starts.dyn_sort_by_key(|start| start.at);
         Ok(Self {
             labels,
             samples,

@@ -2,6 +2,7 @@
 use std::{cmp::Reverse, collections::BTreeMap, sync::Arc};
 
 use axum::extract::State;
+use model::DynSort as _;
 
 use super::{Answered, Api, Params, Reply, tsdb};
 
@@ -17,7 +18,7 @@ pub(super) async fn cardinality(State(api): State<Arc<Api>>, params: Params) -> 
         *n_bytes += usage.n_bytes;
     }
     let mut entries: Vec<_> = sums.into_iter().collect();
-    entries.sort_by_key(|(_, sum)| Reverse(*sum));
+    entries.dyn_sort_by_key(|(_, sum)| Reverse(*sum));
     entries.truncate(limit);
     let reply = Reply::of(|json| {
         json.array(entries, |json, (name, (n_series, n_bytes))| {

@@ -6,7 +6,7 @@ use std::{
 
 use axum::extract::State;
 use cluster::{IngesterClient, IngesterRpc};
-use model::{Exemplar, Labels, Matcher, TimeRange, Timestamp};
+use model::{DynSort as _, Exemplar, Labels, Matcher, TimeRange, Timestamp};
 use proto::v1;
 
 use super::{Answered, Api, ApiError, Params, Reply};
@@ -76,7 +76,7 @@ fn merged(
         let mut seen = HashSet::new();
         exemplars.retain(|e| seen.insert((e.at, e.value.to_bits(), e.labels.clone())));
         // Like Prometheus, sorts exemplars of the same time by value.
-        exemplars.sort_by(|a, b| {
+        exemplars.dyn_sort_by(|a, b| {
             let by_value = a.value.total_cmp(&b.value);
             a.at.cmp(&b.at)
                 .then(by_value)

@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use axum::{extract::State, http::StatusCode};
-use model::Millis;
+use model::{DynSort as _, Millis};
 use proto::v1;
 
 use super::{
@@ -37,7 +37,7 @@ pub(super) async fn active(State(api): State<Arc<Api>>) -> Answered {
     for (querier, answer) in &answers {
         all.extend(answer.running.iter().map(|query| (querier, query.clone())));
     }
-    all.sort_by(|(_, a), (_, b)| b.seconds.total_cmp(&a.seconds));
+    all.dyn_sort_by(|(_, a), (_, b)| b.seconds.total_cmp(&a.seconds));
     let entry = |(querier, query): (&String, v1::RunningQuery)| ActiveQuery {
         id: query.id,
         query: query.text,
@@ -65,7 +65,7 @@ pub(super) async fn top(State(api): State<Arc<Api>>, params: Params) -> Answered
     let (answers, warnings) = ask(&api, Some(lifetime.unwrap_or(LIFETIME))).await?;
     let mut kinds = add_up(answers.into_iter().flat_map(|(_, answer)| answer.ended));
     let mut by = |cost: fn(&v1::QueryKind) -> f64| {
-        kinds.sort_by(|a, b| {
+        kinds.dyn_sort_by(|a, b| {
             cost(b)
                 .total_cmp(&cost(a))
                 .then_with(|| a.shape.cmp(&b.shape))

@@ -11,7 +11,7 @@ use axum::{
     response::{IntoResponse as _, Response},
 };
 use cluster::Listed;
-use model::{METRIC_NAME, Metadata, Millis, SeriesQuery, TimeRange, quote::quote};
+use model::{DynSort as _, METRIC_NAME, Metadata, Millis, SeriesQuery, TimeRange, quote::quote};
 use runtime::Canceled;
 
 use self::score::Scorer;
@@ -168,7 +168,7 @@ impl Search {
         let mut found =
             Vec::from_iter(texts.filter_map(|text| Some((self.scorer.score(&text)?, text))));
         if self.is_by_score {
-            found.sort_by(|a, b| b.0.total_cmp(&a.0));
+            found.dyn_sort_by(|a, b| b.0.total_cmp(&a.0));
         } else if self.is_descending {
             found.reverse();
         }

@@ -2,7 +2,7 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use axum::extract::State;
-use model::Timestamp;
+use model::{DynSort as _, Timestamp};
 use proto::v1;
 
 use super::{Answered, Api, Reply, storage::stats};
@@ -13,7 +13,7 @@ pub(super) async fn senders(State(api): State<Arc<Api>>) -> Answered {
     let answers = asked.answers.iter();
     let mut all: Vec<&v1::HaPair> = answers.flat_map(|(_, stats)| &stats.ha_pairs).collect();
     // When an election moves to another ingester, the first one still lists the pair. The later entry replaces that one.
-    all.sort_by_key(|pair| {
+    all.dyn_sort_by_key(|pair| {
         pair.replicas
             .iter()
             .map(|one| one.last_request_millis)

@@ -11,7 +11,7 @@ use std::{
 use axum::extract::State;
 use cluster::{Cluster, IngesterClient, IngesterRpc};
 use coverage::ShardSet;
-use model::{CardinalitySketch, Matcher, NodeId, Shard, TimeRange};
+use model::{CardinalitySketch, DynSort as _, Matcher, NodeId, Shard, TimeRange};
 use proto::v1;
 
 use super::{Answered, Api, ApiError, Params, Reply};
@@ -200,7 +200,7 @@ fn copied(counts: &BTreeMap<String, u64>) -> Vec<(&String, u64)> {
 
 /// Writes the `limit` largest of `items`, largest first.
 fn write(fields: &mut Fields<'_>, list: &str, mut items: Vec<(&String, u64)>, limit: usize) {
-    items.sort_by(|(a, n), (b, m)| m.cmp(n).then_with(|| a.cmp(b)));
+    items.dyn_sort_by(|(a, n), (b, m)| m.cmp(n).then_with(|| a.cmp(b)));
     items.truncate(limit);
     fields.objects(list, items, |fields, (name, n)| {
         fields.string("name", name).integer("value", n as i64);

@@ -7,7 +7,7 @@ use std::{
 
 use axum::extract::State;
 use cluster::Listed;
-use model::{METRIC_NAME, Matcher, Millis, SeriesQuery, TimeRange};
+use model::{DynSort as _, METRIC_NAME, Matcher, Millis, SeriesQuery, TimeRange};
 use proto::v1;
 
 use super::{
@@ -58,7 +58,7 @@ pub(super) async fn usage(State(api): State<Arc<Api>>, params: Params) -> Answer
         }
     };
     let mut metrics = Vec::from_iter(series.into_iter().map(entry));
-    metrics.sort_by_key(|metric| Reverse(metric.series));
+    metrics.dyn_sort_by_key(|metric| Reverse(metric.series));
     let usage = UsageReport {
         recording: survey.recording(),
         metrics,
@@ -252,7 +252,7 @@ impl<'c> Survey<'c> {
             reads: read.count,
             last_read: Number(read.last.as_seconds().floor()),
         }));
-        readers.sort_by_key(|reader| Reverse(reader.reads));
+        readers.dyn_sort_by_key(|reader| Reverse(reader.reads));
         readers
     }
 }

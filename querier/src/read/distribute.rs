@@ -22,7 +22,10 @@ use cluster::{
 use coverage::Coverage;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use merge::Slices;
-use model::{Changes, Damage, GroupContent, GroupSummary, Millis, NodeId, Outcome, SummaryOptions};
+use model::{
+    Changes, Damage, DynSort as _, GroupContent, GroupSummary, Millis, NodeId, Outcome,
+    SummaryOptions,
+};
 use parking_lot::Mutex;
 use proto::v1;
 use tokio::time::{Instant, timeout_at};
@@ -317,7 +320,7 @@ impl Reports {
             }
             error => error.into(),
         })?;
-        damage.sort_by(|a, b| (a.group, &a.text).cmp(&(b.group, &b.text)));
+        damage.dyn_sort_by(|a, b| (a.group, &a.text).cmp(&(b.group, &b.text)));
         damage.dedup();
         Ok((
             coverage,

@@ -5,7 +5,7 @@ use std::{
 };
 
 use cluster::Cluster;
-use model::{GroupKey, NodeId, Shard};
+use model::{DynSort as _, GroupKey, NodeId, Shard};
 use promql::{Part, PartCost, ast::Span};
 
 use super::{Answers, Gap};
@@ -161,7 +161,7 @@ impl Explanation {
             },
         });
         let mut ingesters: Vec<_> = answered.chain(failed).collect();
-        ingesters.sort_by(|a, b| a.id.cmp(&b.id));
+        ingesters.dyn_sort_by(|a, b| a.id.cmp(&b.id));
         Self {
             ingesters,
             gaps: answers.gaps.clone(),

@@ -24,7 +24,7 @@ use std::{
 
 use cluster::{Cluster, CoverageCache, IngesterClient, IngesterError};
 use coverage::{Coverage, Lifetime};
-use model::{NodeId, TimeRange, Timestamp};
+use model::{DynSort as _, NodeId, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use proto::v1;
 use runtime::Components;
@@ -137,8 +137,8 @@ impl Ingesters {
         };
         let (round, deadline) = (Round::new(self, needed, scope), scope.deadline);
         let mut answers = round.run(deadline, hedge, ask).await?;
-        answers.answers.sort_by_key(|(node, _)| *node);
-        answers.failures.sort_by(|a, b| a.member.cmp(&b.member));
+        answers.answers.dyn_sort_by_key(|(node, _)| *node);
+        answers.failures.dyn_sort_by(|a, b| a.member.cmp(&b.member));
         answers.missing = match self.missing_version(cluster, deadline).await? {
             None => answers.missing_of(needed),
             Some(version) => {

@@ -3,7 +3,7 @@ use std::hash::BuildHasher as _;
 
 use foldhash::quality::FixedState;
 use hashbrown::HashTable;
-use model::{BufferedLabels, Labels, LabelsBuffer, METRIC_NAME};
+use model::{BufferedLabels, DynSort as _, Labels, LabelsBuffer, METRIC_NAME};
 
 use crate::ast::Grouping;
 
@@ -90,7 +90,7 @@ impl<T> LabelMap<T> {
         let mut chunks = self.chunks;
         if is_sorted {
             chunks = vec![Vec::from_iter(chunks.into_iter().flatten())];
-            chunks[0].sort_by(|(a, _), (b, _)| a.cmp(b));
+            chunks[0].dyn_sort_by(|(a, _), (b, _)| a.cmp(b));
         }
         chunks.into_iter().flatten()
     }

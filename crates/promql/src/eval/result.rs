@@ -1,7 +1,7 @@
 //! Converts the evaluated root of a plan into the result of the query.
 use std::sync::Arc;
 
-use model::{Histogram, HistogramSample, Labels, Sample, Series, Steps, Timestamp};
+use model::{DynSort as _, Histogram, HistogramSample, Labels, Sample, Series, Steps, Timestamp};
 
 use super::{
     Evaluator,
@@ -61,7 +61,7 @@ impl Evaluator<'_> {
             list = drop_marked_names(list)?;
         }
         if plan.order == ResultOrder::ByLabels {
-            list.sort_by(|a, b| a.labels.cmp(&b.labels));
+            list.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
         }
         Ok(if plan.is_instant() {
             let at = plan.steps.start();
@@ -121,7 +121,7 @@ impl Evaluator<'_> {
             }
             Ok(())
         })?;
-        list.sort_by(|a, b| a.labels.cmp(&b.labels));
+        list.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
         Ok(list)
     }
 }

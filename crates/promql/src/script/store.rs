@@ -2,8 +2,8 @@
 use std::collections::BTreeMap;
 
 use model::{
-    BUCKET_LABEL, HistogramSample, Labels, METRIC_NAME, Matcher, ResetHint, Sample, StartTimestamp,
-    Timestamp,
+    BUCKET_LABEL, DynSort as _, HistogramSample, Labels, METRIC_NAME, Matcher, ResetHint, Sample,
+    StartTimestamp, Timestamp,
     histogram::{ClassicHistogram, detect_resets},
 };
 
@@ -92,11 +92,11 @@ impl StoredSeries {
 
     /// Restores the order of the samples after an addition.
     fn sort(&mut self) {
-        self.samples.sort_by_key(|sample| sample.at);
+        self.samples.dyn_sort_by_key(|sample| sample.at);
         self.samples.dedup_by_key(|sample| sample.at);
-        self.histograms.sort_by_key(|sample| sample.at);
+        self.histograms.dyn_sort_by_key(|sample| sample.at);
         self.histograms.dedup_by_key(|sample| sample.at);
-        self.starts.sort_by_key(|start| start.at);
+        self.starts.dyn_sort_by_key(|start| start.at);
         self.starts.dedup_by_key(|start| start.at);
         let samples = &self.samples;
         let find = |at: Timestamp| samples.binary_search_by_key(&at, |s| s.at);

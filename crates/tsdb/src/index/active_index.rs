@@ -5,7 +5,7 @@ use std::{
 };
 
 use foldhash::fast::FixedState;
-use model::{Catalog, GroupKey};
+use model::{Catalog, DynSort as _, GroupKey};
 use roaring::RoaringBitmap;
 
 use super::{Ids, Postings};
@@ -274,7 +274,7 @@ fn by_pair(dictionary: &Dictionary, from: usize) -> Vec<(u32, u32)> {
         .max()
         .unwrap_or(0);
     if pairs.len() < n_numbers {
-        pairs.sort_by_key(|(pair, _)| *pair);
+        pairs.dyn_sort_by_key(|(pair, _)| *pair);
         return pairs;
     }
     // A counting sort, which matters when all dictionaries are loaded.

@@ -1,5 +1,5 @@
 //! Collects the blocks of one group from several packs, and merges them.
-use model::{Deletion, GroupKey, GroupSlice, Labels, Timestamp, Windows};
+use model::{Deletion, DynSort as _, GroupKey, GroupSlice, Labels, Timestamp, Windows};
 
 use super::{
     Obstacle, damaged,
@@ -168,7 +168,7 @@ impl<'p> Gathered<'p> {
         };
         slices.retain(|slice| !(slice.rows.is_empty() || is_query && slice.series.is_empty()));
         for slice in &mut slices {
-            slice.series.sort_by(|a, b| a.labels.cmp(&b.labels));
+            slice.series.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
         }
         slices
     }

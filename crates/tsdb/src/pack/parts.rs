@@ -4,6 +4,7 @@ use std::{
     ops::Range,
 };
 
+use model::DynSort as _;
 use parking_lot::Mutex;
 
 use super::{
@@ -59,7 +60,7 @@ impl Parts {
             return Err(damaged("a range beyond the pack").into());
         }
         ranges.retain(|range| self.downloaded(range).is_none());
-        ranges.sort_by_key(|range| range.start);
+        ranges.dyn_sort_by_key(|range| range.start);
         let max_gap = if self.is_local { 0 } else { MAX_GAP };
         ranges.dedup_by(|next, united| {
             let is_near = next.start <= united.end.saturating_add(max_gap);

@@ -1,7 +1,9 @@
 //! Reads one selector from several packs, group by group.
 use std::{collections::BTreeSet, ops::Range};
 
-use model::{Deletion, GroupKey, GroupSlice, Labels, Matcher, Shard, TimeRange, Windows};
+use model::{
+    Deletion, DynSort as _, GroupKey, GroupSlice, Labels, Matcher, Shard, TimeRange, Windows,
+};
 
 use super::{
     Directory, Obstacle, Obstacles, damaged, gathered::Gathered, parts::Parts, selected::Selected,
@@ -230,7 +232,7 @@ impl PackRead {
             self.searched()
                 .map(|(.., selected)| &selected.directory.scope),
         );
-        scopes.sort_by_key(|scope| scope.slots.start());
+        scopes.dyn_sort_by_key(|scope| scope.slots.start());
         scopes.iter().enumerate().any(|(index, one)| {
             let later = scopes[index + 1..].iter();
             let mut at_once = later.take_while(|other| other.slots.start() <= one.slots.end());

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use foldhash::{HashMap, HashSet};
-use model::{Presence, RowHeader, Timestamp};
+use model::{DynSort as _, Presence, RowHeader, Timestamp};
 
 use super::{Column, Table};
 
@@ -108,7 +108,7 @@ impl TimelineFinder {
             .into_values()
             .filter(|one| !one.slots.is_empty())
             .collect();
-        found.sort_by_key(|timeline| timeline.series[0]);
+        found.dyn_sort_by_key(|timeline| timeline.series[0]);
         let (mut pools, mut small, mut n_small) = (Vec::new(), Vec::new(), 0);
         for timeline in found {
             let n_samples: usize = timeline

@@ -1,5 +1,7 @@
 //! Merges the tables of a pushed group: of several samples of one series and time, the first that was pushed wins.
-use model::{GroupKey, GroupSlice, Labels, RowHeader, SeriesSlice, TimeRange, Timestamp};
+use model::{
+    DynSort as _, GroupKey, GroupSlice, Labels, RowHeader, SeriesSlice, TimeRange, Timestamp,
+};
 
 use super::{
     Column, MergedRows, Table,
@@ -20,14 +22,14 @@ fn merge_rows(tables: &mut [Table]) -> MergedRows {
     columns.for_each(remove_deleted);
     let first_slot = |table: &Table| table.rows.first().map(|row| row.slot);
     let mut by_time: Vec<&Table> = tables.iter().filter(|t| !t.rows.is_empty()).collect();
-    by_time.sort_by_key(|table| first_slot(table));
+    by_time.dyn_sort_by_key(|table| first_slot(table));
     if by_time.is_sorted_by(|a, b| a.rows.last().map(|row| row.slot) < first_slot(b)) {
-        tables.sort_by_key(first_slot);
+        tables.dyn_sort_by_key(first_slot);
         return MergedRows::of_disjoint(tables).expect("the tables follow each other");
     }
     // Blocks of different periods, and those that were flushed together, have no sample in common. Sorting them by time makes most
     // columns ascending. The head may have samples of any period.
-    tables.sort_by_key(|table| {
+    tables.dyn_sort_by_key(|table| {
         let first = first_slot(table);
         let period = first.map(|slot| FamilyKind::Segments.span_at(slot));
         let is_head = table.position == i64::MAX;

@@ -3,8 +3,8 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use foldhash::HashMap;
 use model::{
-    GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash, Millis, NodeId,
-    SummaryOptions, TimeRange,
+    DynSort as _, GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash,
+    Millis, NodeId, SummaryOptions, TimeRange,
 };
 
 use super::sharing::Sharing;
@@ -242,7 +242,7 @@ fn units(groups: Vec<Group>) -> Vec<Unit> {
 pub(super) fn assign(groups: Vec<Group>, is_slow: impl Fn(NodeId) -> bool) -> Vec<Job> {
     let mut units = units(groups);
     // The groups with a choice come last, to even out the load.
-    units.sort_by_key(|unit| unit.best.len());
+    units.dyn_sort_by_key(|unit| unit.best.len());
     let mut loads: HashMap<NodeId, u64> = HashMap::default();
     let mut jobs: BTreeMap<_, Vec<Group>> = BTreeMap::new();
     for Unit { mut groups, best } in units {
@@ -279,7 +279,7 @@ pub(super) fn assign(groups: Vec<Group>, is_slow: impl Fn(NodeId) -> bool) -> Ve
         }
     }
     jobs.values_mut()
-        .for_each(|groups| groups.sort_by_key(|group| !group.is_bundled()));
+        .for_each(|groups| groups.dyn_sort_by_key(|group| !group.is_bundled()));
     let job = |((node, is_aggregated, is_replaceable, is_only_copy), groups)| Job {
         node,
         is_aggregated,

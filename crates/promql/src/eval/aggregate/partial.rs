@@ -1,4 +1,6 @@
 //! Evaluates an aggregation over some of its series, and merges the resulting [states](crate::partial).
+use model::DynSort as _;
+
 use super::{
     Groups,
     accumulator::{Avg, Count, Group, Max, Min, Sum},
@@ -185,7 +187,7 @@ impl Evaluator<'_> {
         self.range_call(call, NameRemoval::Required, grid, &mut add)?;
         self.visit_partials(Some(cut), grid, 1, |state| add(EvalSeries::of_state(state)))?;
         // The order must not show where a series was evaluated.
-        all.sort_by(|a, b| a.labels.cmp(&b.labels));
+        all.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
         all.into_iter().try_for_each(sink)
     }
 

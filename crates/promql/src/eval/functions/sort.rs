@@ -1,7 +1,7 @@
 //! `sort`, `sort_desc`, `sort_by_label` and `sort_by_label_desc`.
 use std::cmp::Ordering;
 
-use model::Labels;
+use model::{DynSort as _, Labels};
 
 use super::natural_order;
 use crate::{
@@ -61,7 +61,7 @@ impl Evaluator<'_> {
                 Ok(())
             })
         })?;
-        list.sort_by(|a, b| match key {
+        list.dyn_sort_by(|a, b| match key {
             SortKey::Labels(names) if descending => compare_labels(names, &b.labels, &a.labels),
             SortKey::Labels(names) => compare_labels(names, &a.labels, &b.labels),
             SortKey::Value => compare_values(a, b, descending),

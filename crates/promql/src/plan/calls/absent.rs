@@ -1,5 +1,5 @@
 //! `absent` and `absent_over_time`.
-use model::{Labels, LabelsBuilder, METRIC_NAME, MatchOp, Matcher};
+use model::{DynSort as _, Labels, LabelsBuilder, METRIC_NAME, MatchOp, Matcher};
 
 use super::Arguments;
 use crate::{
@@ -32,8 +32,9 @@ fn labels_of_result(arg: &Expr) -> Labels {
     let mut seen = Vec::new();
     // Prometheus' index has by then moved the matchers that only exclude series to the end.
     let mut matchers = Vec::from_iter(matchers);
-    matchers
-        .sort_by_key(|m| matches!(m.op(), MatchOp::NotEqual | MatchOp::NotRegex) && m.matches(""));
+    matchers.dyn_sort_by_key(|m| {
+        matches!(m.op(), MatchOp::NotEqual | MatchOp::NotRegex) && m.matches("")
+    });
     for matcher in matchers.iter().filter(|m| m.name() != METRIC_NAME) {
         let name = matcher.name();
         if matcher.op() == MatchOp::Equal && !seen.contains(&name) {

@@ -3,7 +3,7 @@
 //! What is not sealed is read once. Volumes never change, so they can be read for a few series at a time, and again.
 use std::collections::BTreeMap;
 
-use model::{GroupKey, GroupSlice, Labels, TimeRange, Timestamp, Windows};
+use model::{DynSort as _, GroupKey, GroupSlice, Labels, TimeRange, Timestamp, Windows};
 
 use super::{
     cursor::{Unsealed, Wanted},
@@ -218,7 +218,7 @@ impl<'r> GroupRead<'r> {
         };
         if has_blocks && let Some(slice) = &mut slice {
             // Blocks store buckets in an order of their own, which results must not show.
-            slice.series.sort_by(|a, b| a.labels.cmp(&b.labels));
+            slice.series.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
         }
         Ok(slice.into_iter().collect())
     }

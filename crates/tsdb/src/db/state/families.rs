@@ -20,7 +20,7 @@ use std::{
     },
 };
 
-use model::{GroupKey, TimeRange};
+use model::{DynSort as _, GroupKey, TimeRange};
 use parking_lot::{Mutex, RwLock};
 use store::{Batch, Change, Entry, Store, StoreError};
 
@@ -265,7 +265,7 @@ impl Families {
         let unsealed = unsealed.filter(|day| shelf.of_day(*day).is_none());
         let mut all: Vec<_> = unsealed.map(|day| (day..day + 1, None)).collect();
         all.extend(shelf.iter().map(|volume| (volume.days(), Some(volume))));
-        all.sort_by_key(|(days, _)| days.start);
+        all.dyn_sort_by_key(|(days, _)| days.start);
         all.dedup();
         all
     }

@@ -4,7 +4,7 @@ use std::{
     sync::{Arc, OnceLock, Weak},
 };
 
-use model::{GroupKey, TimeRange};
+use model::{DynSort as _, GroupKey, TimeRange};
 use parking_lot::RwLock;
 use store::Store;
 
@@ -152,7 +152,7 @@ impl Volumes {
         self.change(|shelf| {
             shelf.retain(|open| !open.volume.range().overlaps(volume.range()));
             shelf.push(OpenVolume::new(volume));
-            shelf.sort_by_key(|open| open.volume);
+            shelf.dyn_sort_by_key(|open| open.volume);
         });
     }
 

@@ -1,7 +1,7 @@
 //! Writes the merged rows of some shards and slots as a pack.
 use std::{collections::BTreeMap, io::Write};
 
-use model::{GroupKey, Labels, TimeRange};
+use model::{DynSort as _, GroupKey, Labels, TimeRange};
 use store::Store;
 
 use crate::{
@@ -91,7 +91,7 @@ impl Tsdb {
             // Labels that begin with a capital letter sort before the name.
             timeline
                 .series
-                .sort_by_key(|index| sources.series[*index].labels.metric_name());
+                .dyn_sort_by_key(|index| sources.series[*index].labels.metric_name());
         }
         packer.begin_group(group);
         plan_blocks(&timelines)

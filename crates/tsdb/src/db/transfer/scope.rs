@@ -4,7 +4,7 @@
 //! can be much older than their arrival, so pushed groups get the wider ranges that the recorded arrivals name.
 use std::collections::BTreeSet;
 
-use model::{GroupKey, Millis, Shard, TimeRange};
+use model::{DynSort as _, GroupKey, Millis, Shard, TimeRange};
 
 use crate::{
     db::{
@@ -70,7 +70,7 @@ impl Scope {
 
 /// Sorts `ranges`, and unites each with the next one if that begins at most `distance` after its end.
 pub(super) fn merged(mut ranges: Vec<TimeRange>, distance: Millis) -> Vec<TimeRange> {
-    ranges.sort_by_key(|range| range.start());
+    ranges.dyn_sort_by_key(|range| range.start());
     ranges.dedup_by(|next, united| {
         let is_near = next.start() <= united.end() + distance;
         if is_near {

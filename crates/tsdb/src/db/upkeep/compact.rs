@@ -4,7 +4,7 @@ use std::{
     sync::atomic::Ordering::Relaxed,
 };
 
-use model::{GroupKey, TimeRange, Timestamp};
+use model::{DynSort as _, GroupKey, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
 use store::{Entry, StoreError, StoreErrorKind};
 
@@ -310,7 +310,7 @@ fn split_into_blocks(mut segments: Segments, is_pushed: bool) -> Vec<Segments> {
     let max_rows = if is_pushed { MAX_RUNS } else { MAX_ROWS };
     // Blocks may overlap in time. The one with the older samples must have the lower position, since the first value of
     // a pushed sample wins.
-    segments.sort_by_key(|segment| (segment.id.position, segment.id.end));
+    segments.dyn_sort_by_key(|segment| (segment.id.position, segment.id.end));
     let (mut blocks, mut n_rows): (Vec<Segments>, _) = (Vec::new(), 0);
     let mut rows_by_flush: BTreeMap<i64, usize> = BTreeMap::new();
     for segment in &segments {

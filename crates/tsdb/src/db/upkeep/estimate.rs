@@ -8,7 +8,7 @@ mod savings;
 
 use std::collections::BTreeMap;
 
-use model::{GroupKey, Matcher, Millis, Shard};
+use model::{DynSort as _, GroupKey, Matcher, Millis, Shard};
 use roaring::RoaringBitmap;
 
 use self::{quota::Quota, savings::Savings};
@@ -72,7 +72,7 @@ impl Tsdb {
             return Ok(None);
         };
         // Targets of one kind become neighbors, so that each kind gets its share of the sample.
-        groups.sort_by_key(|(_, ordinals)| ordinals.len());
+        groups.dyn_sort_by_key(|(_, ordinals)| ordinals.len());
         // A huge group of constants must not displace the small groups, which may have most of the bytes.
         let weights = (groups.iter()).map(|(_, ordinals)| ordinals.len().isqrt());
         let mut savings = Savings::new(self, volume, &ids);

@@ -11,7 +11,9 @@
 use std::{cmp::Reverse, collections::BTreeMap, hash::Hash as _, sync::Arc};
 
 use column::Values;
-use model::{GroupKey, GroupSlice, KahanSum, Labels, Millis, Statistic, Timestamp, Windows};
+use model::{
+    DynSort as _, GroupKey, GroupSlice, KahanSum, Labels, Millis, Statistic, Timestamp, Windows,
+};
 use xxhash_rust::xxh3::Xxh3Default;
 
 use super::PinnedSelection;
@@ -295,7 +297,7 @@ impl SlidingRead<'_> {
             block.head.bounds.end() <= self.window.first_end
                 && self.pinned.view.dictionaries.contains_block(block.id)
         };
-        blocks.sort_by_key(|block| (is_settled(block), Reverse(block.head.slots().end())));
+        blocks.dyn_sort_by_key(|block| (is_settled(block), Reverse(block.head.slots().end())));
         blocks.retain(|block| {
             let is_kept = is_settled(block) && block.head.slots().end() < next_slot;
             if !is_kept {
@@ -341,7 +343,7 @@ impl SlidingRead<'_> {
         if !is_exact(&slice) {
             return None;
         }
-        slice.series.sort_by(|a, b| a.labels.cmp(&b.labels));
+        slice.series.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
         let rows = PackedRows::pack(&slice.rows);
         let mut thinner = Thinner::for_starts_until(slice.group, self.key.last_start.as_millis());
         let (mut all_labels, mut columns) = (Vec::new(), Vec::with_capacity(slice.series.len()));

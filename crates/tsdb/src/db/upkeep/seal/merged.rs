@@ -1,5 +1,5 @@
 //! Divides the merged rows of a group into the blocks that a volume or a pack gets.
-use model::{GroupKey, Labels, RowHeader, TimeRange, Timestamp};
+use model::{DynSort as _, GroupKey, Labels, RowHeader, TimeRange, Timestamp};
 
 use super::sources::{Source, Sources};
 use crate::{
@@ -102,7 +102,7 @@ pub(crate) fn plan_blocks(timelines: &[Timeline]) -> Vec<PlannedBlock<'_>> {
         let parts = slots.chunks(slots.len().div_ceil(n_blocks));
         planned.extend(parts.map(|slots| PlannedBlock { slots, series }));
     }
-    planned.sort_by_key(|block| block.slots[0]);
+    planned.dyn_sort_by_key(|block| block.slots[0]);
     planned
 }
 

@@ -6,7 +6,7 @@ use std::{
 };
 
 use foldhash::HashMap;
-use model::{GroupKey, Labels, RowHeader, TimeRange, Timestamp};
+use model::{DynSort as _, GroupKey, Labels, RowHeader, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
 
 use crate::{
@@ -111,7 +111,7 @@ impl<'d> Sources<'d> {
         group: GroupKey,
         mut blocks: Vec<Source>,
     ) -> Result<Self, TsdbError> {
-        blocks.sort_by_key(|Source { is_sealed, id, .. }| {
+        blocks.dyn_sort_by_key(|Source { is_sealed, id, .. }| {
             (!*is_sealed, id.dictionary, id.position, id.end)
         });
         // A sealed block may have rows of several days.
@@ -274,7 +274,7 @@ impl<'d> Sources<'d> {
             }
             tables.push(block.own(timelines::restrict(&table.rows, slots, table.columns)));
         }
-        tables.sort_by_key(|table| table.rows.first().map(|row| row.slot));
+        tables.dyn_sort_by_key(|table| table.rows.first().map(|row| row.slot));
         Ok(tables)
     }
 }

@@ -1,7 +1,7 @@
 //! Finds the pushed samples for which another value is stored, without storing anything.
 use std::collections::BTreeMap;
 
-use model::{GroupKey, Sample, TimeRange};
+use model::{DynSort as _, GroupKey, Sample, TimeRange};
 
 use super::{PushedSamples, RejectedSample, append::PageBatch, check::is_identical};
 use crate::{
@@ -72,7 +72,7 @@ impl Tsdb {
                 found.is_ok_and(|i| stored[i].value.to_bits() != one.sample.value.to_bits())
             }));
         }
-        conflicts.sort_by_key(|one| (one.series, one.sample.at));
+        conflicts.dyn_sort_by_key(|one| (one.series, one.sample.at));
         Ok(conflicts)
     }
 }
