@@ -8,7 +8,7 @@ ENV PATH=$PATH:/opt/node/bin
 WORKDIR /src
 COPY . .
 ARG PLEIADES_COMMIT
-RUN scripts/setup && cargo build --locked --profile dist -p pleiades && \
+RUN ROCKSDB=source scripts/setup && cargo build --locked --profile dist -p pleiades && \
     install -D "$(scripts/target-dir)/dist/pleiades" /out/pleiades && \
     strip --strip-debug /out/pleiades
 

@@ -1,8 +1,7 @@
 #!/usr/bin/env python3
-"""Builds the static libraries of RocksDB and jemalloc from the sources in their crates, unless the cache has them, and prints
-their directory.
+"""Builds the static library of RocksDB or jemalloc from the source in its crate, unless the cache has it, and prints its path.
 
-Usage: build-libraries.py CARGO_LOCK CACHE_DIR
+Usage: build-libraries.py rocksdb|jemalloc CARGO_LOCK CACHE_DIR
 
 The crates would build them again for each profile. librocksdb-sys also compiles each file on its own, which takes over 30 CPU
 minutes, mostly for headers. This script compiles a few large translation units, and only the parts that Pleiades uses.
@@ -86,23 +85,20 @@ def build_jemalloc(lock: str, work: Path) -> Path:
     options += [f"--with-version={source.name.split('+')[1]}", "EXTRA_CFLAGS=-g0 -O2 -fno-unroll-loops"]
     if platform.system() == "Darwin":
         options += ["--with-jemalloc-prefix=_rjem_"]
-    for command in [["sh", "./configure", *options], ["make", "lib/libjemalloc_pic.a"]]:
+    # Without CC_MM, make does not read each file a second time to list its headers.
+    for command in [["sh", "./configure", *options], ["make", f"-j{os.cpu_count() or 1}", "CC_MM=", "lib/libjemalloc_pic.a"]]:
         result = subprocess.run(command, cwd=tree, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True)
         if result.returncode:
             sys.exit(f"{result.stdout}setup: cannot build jemalloc in {tree}")
     return tree / "lib/libjemalloc_pic.a"
 
 
-def build(lock: str, out: Path) -> None:
-    subprocess.run(["cargo", "fetch", "--locked", "--quiet"], check=True)
+def build_rocksdb(lock: str, work: Path) -> Path:
     source = crate_source(lock, "librocksdb-sys")
     includes = [source / "rocksdb/include", source / "rocksdb", source]
     includes += [crate_source(lock, "lz4-sys") / "liblz4/lib", crate_source(lock, "zstd-sys") / "zstd/lib"]
     flags = f"{FLAGS} {FLAGS_OF_SYSTEM[platform.system()]} {FLAGS_OF_MACHINE.get(platform.machine(), '')}"
     compiler = ["c++", *flags.split(), *(f"-I{directory}" for directory in includes)]
-    work = out / "work"
-    shutil.rmtree(out, ignore_errors=True)
-    work.mkdir(parents=True)
 
     def compile_unit(number: int, level: str, files: list[Path]) -> str:
         (work / f"{number}.cc").write_text("".join(f'#include "{file}"\n' for file in files))
@@ -110,15 +106,19 @@ def build(lock: str, out: Path) -> None:
         return f"{number}.o"
 
     with concurrent.futures.ThreadPoolExecutor(os.cpu_count()) as pool:
-        jemalloc = pool.submit(build_jemalloc, lock, work)
         jobs = [pool.submit(compile_unit, number, *unit) for number, unit in enumerate(units(source))]
         for n_done, job in enumerate(concurrent.futures.as_completed(jobs), 1):
             job.result()
             print(f"    {n_done} of {len(jobs)} parts", file=sys.stderr)
-    jemalloc.result().rename(out / "libjemalloc_pic.a")
     subprocess.run(["ar", "crs", "librocksdb.a", *(job.result() for job in jobs)], cwd=work, check=True)
-    (work / "librocksdb.a").rename(out / "librocksdb.a")
-    shutil.rmtree(work)
+    return work / "librocksdb.a"
+
+
+# For each library: its crate, its file, its builder, and the time that this takes on two cores.
+LIBRARIES = {
+    "jemalloc": ("tikv-jemalloc-sys", "libjemalloc_pic.a", build_jemalloc, "a minute"),
+    "rocksdb": ("librocksdb-sys", "librocksdb.a", build_rocksdb, "5 minutes"),
+}
 
 
 def main() -> None:
@@ -126,17 +126,23 @@ def main() -> None:
     os.environ.setdefault("GLIBC_TUNABLES", "glibc.malloc.hugetlb=1")
     if platform.system() not in FLAGS_OF_SYSTEM:
         sys.exit(f"setup: {platform.system()} is not supported: build with `cargo build --release -p pleiades`")
-    lock, cache = Path(sys.argv[1]).read_text(), Path(sys.argv[2]).absolute()
-    recipe = [Path(__file__).read_text(), crate(lock, "librocksdb-sys"), crate(lock, "tikv-jemalloc-sys"), platform.machine()]
-    out = cache / f"libraries-{hashlib.sha256(repr(recipe).encode()).hexdigest()[:12]}"
+    name, lock, cache = sys.argv[1], Path(sys.argv[2]).read_text(), Path(sys.argv[3]).absolute()
+    crate_name, file, build, duration = LIBRARIES[name]
+    recipe = [Path(__file__).read_text(), crate(lock, crate_name), platform.machine()]
+    out = cache / f"{name}-{hashlib.sha256(repr(recipe).encode()).hexdigest()[:12]}"
     cache.mkdir(parents=True, exist_ok=True)
     with open(cache / "setup.lock", "w") as mutex:
         # A second call waits, since it would delete the files of the first.
         fcntl.flock(mutex, fcntl.LOCK_EX)
-        if not (out / "librocksdb.a").exists():
-            print("==> Compiling RocksDB and jemalloc (once, about 4 minutes on two cores)", file=sys.stderr)
-            build(lock, out)
-    print(out)
+        if not (out / file).exists():
+            print(f"==> Compiling {name} (once, about {duration} on two cores)", file=sys.stderr)
+            subprocess.run(["cargo", "fetch", "--locked", "--quiet"], check=True)
+            work = out / "work"
+            shutil.rmtree(out, ignore_errors=True)
+            work.mkdir(parents=True)
+            build(lock, work).rename(out / file)
+            shutil.rmtree(work)
+    print(out / file)
 
 
 if __name__ == "__main__":

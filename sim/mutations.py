@@ -228,11 +228,11 @@ def build(mutated: dict[str, str]) -> pathlib.Path:
     copy_sources(directory / "source", mutated)
     # Intermediate artifacts are shared, and programs are not. `--locked` fails if a crate has not taken the version.
     directories = {"CARGO_BUILD_BUILD_DIR": metadata["build_directory"], "CARGO_TARGET_DIR": str(directory)}
-    command = ["cargo", "build", "--locked", "--release", "-p", "sim"]
+    command = ["cargo", "build", "--locked", "--profile=quick", "-p", "sim"]
     built = subprocess.run(command, cwd=directory / "source", env=os.environ | directories, stderr=subprocess.PIPE, text=True)
     if built.returncode:
         sys.exit(built.stderr)
-    return directory / "release/sim"
+    return directory / "quick/sim"
 
 
 @functools.cache
