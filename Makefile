@@ -1,8 +1,11 @@
-# setup         Install packages, build RocksDB and jemalloc once, and write .cargo/config.toml.
-# build         Build bin/pleiades with its web UI. PROFILE=profiling keeps line numbers for profilers.
+# setup         Install packages, RocksDB and jemalloc once, and write .cargo/config.toml. ROCKSDB=source takes nothing from conda-forge.
+# build         Build bin/pleiades with its web UI. PROFILE=release is for other machines, and PROFILE=profiling keeps line numbers for profilers.
 # package       Build a tarball and a Debian package in dist/.
 # run           Run a local cluster in the foreground. DATA=dir, WEB=host:port
-# test          Run all tests, with a short form of ui-test.
+# test          Run the quick tests: those of each crate of the product, and one cluster of real processes.
+# test-all      Run test, test-slow and test-scripts.
+# test-slow     Run the other Rust tests: real processes, simulations, manifests and long random tests.
+# test-scripts  Run the tests in other languages: the models of protocols, and the web UI with a short form of ui-test.
 # long-test     Run simulations, mutations, fuzz targets, the twin and chaos with new seeds. SEED=n, SCALE=n, STEPS="names"
 # conformance   Run test data of Prometheus and other projects, which is not part of this repository. CORPUS=dir, SKIP="test names"
 # kills         Repeat kill -9 under load and during sealing, and verify the stored data each time. KILLS=n
@@ -27,9 +30,18 @@
 # screenshots   Take screenshots of every page of the web UI into ui/screenshots.
 # verify        Check formatting, lints and types, and run cargo-deny if it is installed.
 # fix           Format the code and apply clippy's suggestions.
-.PHONY: setup build package run test long-test conformance kills soak chaos age twin upgrade attack differential bench sim mutations fuzz chart test-chart manifests image test-image ui ui-test screenshots verify fix clean
+.PHONY: setup build loadtest package run test test-all test-slow test-scripts test-tools long-test conformance kills soak chaos age twin upgrade attack differential bench sim mutations fuzz chart test-chart manifests image test-image ui ui-test screenshots verify fix clean
+# The tiers of tests would disturb each other.
+.NOTPARALLEL:
 
-PROFILE ?= release
+PROFILE ?= quick
+# The binaries of these profiles must run on machines that lack the cache directory.
+ifneq ($(filter release dist,$(PROFILE)),)
+export ROCKSDB = source
+endif
+# With --workspace, all binaries have the same features, and share their compiled dependencies. A release has only its own.
+BUILD = cargo build --locked --profile $(PROFILE) $(if $(filter quick,$(PROFILE)),--workspace --bin,--package)
+BINARIES = $$(scripts/target-dir)/$(PROFILE)
 DATA ?= data
 WEB ?= 127.0.0.1:9090
 SEEDS ?= 2000
@@ -51,12 +63,16 @@ setup:
 	@scripts/setup
 
 build: setup
-	@echo "==> Compiling Pleiades and its web UI (the first time, about 19 minutes on two cores)"
-	cargo build --profile $(PROFILE) --locked -p pleiades
+	@echo "==> Compiling Pleiades and its web UI (the first time, about $(if $(filter quick,$(PROFILE)),13,22) minutes on two cores)"
+	$(BUILD) pleiades
 	@mkdir -p bin
-	@ln -sfn "$$(scripts/target-dir)/$(PROFILE)/pleiades" bin/pleiades
+	@ln -sfn "$(BINARIES)/pleiades" bin/pleiades
 
-package: build ui
+loadtest: build
+	$(BUILD) loadtest
+
+package:
+	@$(MAKE) --no-print-directory build ui PROFILE=release
 	@scripts/package
 
 run: build
@@ -64,16 +80,32 @@ run: build
 	@exec bin/pleiades local up --data-dir $(DATA) --web.listen-address $(WEB) \
 	    --discoverers 3 --ingesters 3 --queriers 1 --rulers 1 --replication-factor 2
 
-test: ui
-	@scripts/setup $(TEST_PACKAGES) $(BROWSER_PACKAGES)
+test: setup
+	@echo "==> Compiling and running the quick tests (on two cores about 15 minutes the first time, and then 3). make test-all has the rest"
+	@scripts/test quick
+
+test-all: test test-slow test-scripts
+
+test-tools:
+	@scripts/setup $(TEST_PACKAGES)
 	@scripts/kubectl
 	@scripts/helm
 	@scripts/seaweedfs
 	@scripts/kubernetes
-	@scripts/test
 
-long-test:
-	@scripts/setup $(TEST_PACKAGES)
+test-slow: test-tools build
+	$(BUILD) sim
+	@TESTED_BINARIES="$(BINARIES)" scripts/test slow
+
+test-scripts: build ui
+	@scripts/setup $(BROWSER_PACKAGES)
+	docs/internals/replication/model.py --seeds 0:100
+	docs/internals/replication/sending.py --seeds 0:100
+	docs/internals/archive.py --seeds 0:100
+	npm --prefix ui test --silent
+	CHROMIUM=$${CHROMIUM:-$$(command -v chromium || command -v chromium-browser)} npm --prefix ui run --silent test:short
+
+long-test: test-tools
 	@scripts/long-test $(STEPS)
 
 # These tests read the corpus, so they are ignored by default.
@@ -84,49 +116,49 @@ conformance:
 	    exit 2; \
 	fi
 	@scripts/setup $(TEST_PACKAGES)
-	PLEIADES_CORPUS="$(abspath $(CORPUS))" cargo test --workspace --locked --lib --bins --tests -- --ignored $(addprefix --skip=,$(SKIP))
+	@$(MAKE) --no-print-directory build
+	@PLEIADES_CORPUS="$(abspath $(CORPUS))" TESTED_BINARIES="$(BINARIES)" scripts/test conformance $(addprefix --skip ,$(SKIP))
 
 kills: setup
 	KILLS=$(KILLS) cargo test -p pleiades --locked --test e2e killed
 
-soak: build
+soak: loadtest
 	rm -rf "$${TMPDIR:-/tmp}/pleiades-soak"
-	cargo run --release --locked -p loadtest -- soak --data-dir "$${TMPDIR:-/tmp}/pleiades-soak"
+	"$(BINARIES)/loadtest" soak --data-dir "$${TMPDIR:-/tmp}/pleiades-soak"
 
-chaos:
+chaos: loadtest
 	@scripts/setup prometheus
-	cargo build --release --locked -p pleiades -p loadtest
-	"$$(scripts/target-dir)/release/loadtest" chaos $(CHAOS)
+	"$(BINARIES)/loadtest" chaos $(CHAOS)
 
-age: setup
-	cargo build --release --locked -p pleiades -p loadtest
-	"$$(scripts/target-dir)/release/loadtest" age $(AGE)
+age: loadtest
+	"$(BINARIES)/loadtest" age $(AGE)
 
-twin:
+twin: loadtest
 	@scripts/setup $(TEST_PACKAGES)
-	cargo build --release --locked -p pleiades -p loadtest
-	"$$(scripts/target-dir)/release/loadtest" twin --prometheus $(PROMETHEUS) $(TWIN)
+	"$(BINARIES)/loadtest" twin --prometheus $(PROMETHEUS) $(TWIN)
 
-upgrade: setup
+upgrade:
 	@if [ ! -x "$(FROM)" ]; then echo "usage: make upgrade FROM=binary, the pleiades of an earlier release"; exit 2; fi
-	cargo build --release --locked -p pleiades -p loadtest
-	release="$$(scripts/target-dir)/release" && "$$release/loadtest" chaos --faults upgrade --samples-per-second 2000 \
-	    --pleiades "$(abspath $(FROM))" --other "$$release/pleiades"
+	@scripts/setup prometheus
+	@$(MAKE) --no-print-directory loadtest
+	"$(BINARIES)/loadtest" chaos --faults upgrade --samples-per-second 2000 \
+	    --pleiades "$(abspath $(FROM))" --other "$(BINARIES)/pleiades"
 
-attack: setup
-	cargo build --release --locked -p pleiades -p loadtest
-	"$$(scripts/target-dir)/release/loadtest" attack $(ATTACK)
+attack: loadtest
+	"$(BINARIES)/loadtest" attack $(ATTACK)
 
 differential: setup
-	PLEIADES_DIFFERENTIAL_CASES=$(CASES) cargo test -p tsdb --locked --release -- differential an_import_merges a_running_digest
+	PLEIADES_DIFFERENTIAL_CASES=$(CASES) cargo test -p tsdb --locked --profile $(PROFILE) -- differential an_import_merges a_running_digest
 
 sim: setup
-	PLEIADES_SIM_FIRST_SEED=$(FIRST_SEED) PLEIADES_SIM_SEEDS=$(SEEDS) cargo test -p sim --locked --release --test seeds -- --nocapture
+	PLEIADES_SIM_FIRST_SEED=$(FIRST_SEED) PLEIADES_SIM_SEEDS=$(SEEDS) cargo test -p sim --locked --profile $(PROFILE) --test seeds -- --nocapture
 
 mutations: setup
 	@sim/mutations.py
 
-fuzz: setup
+# Fuzzing has compiler flags of its own, with which binaries would not find shared libraries.
+fuzz:
+	@ROCKSDB=source scripts/setup
 	@scripts/fuzz $(FUZZ_SECONDS)
 
 chart:
@@ -166,6 +198,7 @@ verify: ui
 	cargo fmt --manifest-path fuzz/Cargo.toml --check
 	sim/mutations.py --check
 	cargo clippy --workspace --all-targets --locked -- -D warnings
+	cargo clippy --workspace --test e2e --locked -- -D warnings
 	cargo clippy --manifest-path fuzz/Cargo.toml --locked -- -D warnings
 	npm --prefix ui run --silent check
 	@if cargo deny --version >/dev/null 2>&1; then cargo deny --locked check bans licenses sources; \
@@ -175,10 +208,9 @@ fix: setup
 	cargo fmt --all
 	cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
 
-bench:
+bench: loadtest
 	@scripts/setup prometheus victoria-metrics
-	cargo build --release --locked -p pleiades -p loadtest
-	"$$(scripts/target-dir)/release/loadtest" bench $(BENCH)
+	"$(BINARIES)/loadtest" bench $(BENCH)
 
 clean:
 	rm -rf bin data data-all dist ui/dist ui/node_modules ui/screenshots

@@ -25,7 +25,6 @@ use std::{collections::BTreeMap, path::PathBuf, sync::OnceLock};
 use anyhow::{Context as _, ensure};
 use futures::{StreamExt as _, future::join_all, stream};
 
-pub use self::exporters::PROGRAMS as EXPORTERS;
 use self::{
     script::{STEP, Script},
     trial::{Binaries, Verdict},

@@ -2,9 +2,8 @@
 //!
 //! | variable | effect |
 //! |---|---|
-//! | `CI` | every scenario runs, and 12 seeds with random faults in place of 2 |
-//! | `PLEIADES_SIM_FIRST_SEED` | the first seed in place of 0. Every scenario runs |
-//! | `PLEIADES_SIM_SEEDS` | the number of seeds with random faults. From 100 on, every scenario runs once for each 100 |
+//! | `PLEIADES_SIM_FIRST_SEED` | the first seed in place of 0 |
+//! | `PLEIADES_SIM_SEEDS` | the number of seeds with random faults in place of 12. From 100 on, every scenario runs once for each 100 |
 #![allow(clippy::print_stdout, reason = "long runs show their progress")]
 
 use std::{collections::BTreeMap, env, process::Command, thread};
@@ -14,10 +13,32 @@ use sim::SCENARIOS;
 
 /// Each scenario runs once for this number of seeds.
 const SEEDS_PER_SCENARIO: u64 = 100;
-/// The scenarios that run unless all are asked for.
-const QUICK_SCENARIOS: &[&str] = &["discovery-during-crash", "graceful-stop"];
-/// Over all scenarios, no check may excuse more than this many cases for each that it judges.
-const MAX_EXCUSED_PER_JUDGED: u64 = 4;
+/// The percentage of its cases that each check may excuse with the default seeds: over all scenarios, and over all random faults.
+///
+/// Each is at most two points above the real share, so that a wider excuse in a check fails a test.
+const MAX_EXCUSED: &[(&str, u64, u64)] = &[
+    ("aggregations", 21, 19),
+    ("answers", 53, 62),
+    ("deadlines of lasting alerts", 11, 26),
+    ("delays of writes", 77, 89),
+    ("deleted samples", 0, 0),
+    ("inventories", 9, 8),
+    ("notifications", 4, 9),
+    ("pushed samples", 28, 19),
+    ("recorded intervals", 34, 43),
+    ("replicated samples", 6, 19),
+    ("rival writes", 0, 100),
+    ("scraped rows", 32, 27),
+    ("scraped series", 0, 0),
+    ("sealed histories", 0, 0),
+    ("slots before faults", 0, 0),
+    ("starts and ends of alerts", 34, 47),
+    ("takeovers", 74, 85),
+    ("writes", 0, 0),
+    ("writes to stand-ins", 0, 0),
+];
+/// The points that the scenarios may add to these percentages with other seeds.
+const MARGIN_OF_OTHER_SEEDS: u64 = 5;
 
 /// A simulation that has ended.
 struct Run {
@@ -28,7 +49,7 @@ struct Run {
 
 impl Run {
     fn simulate(arguments: &str) -> Self {
-        let mut command = Command::new(env!("CARGO_BIN_EXE_sim"));
+        let mut command = Command::new(testdata::binary("sim"));
         let output = command.args(arguments.split(' ')).output().unwrap();
         Self {
             arguments: arguments.to_owned(),
@@ -42,12 +63,7 @@ impl Run {
         let start = self.output.rfind("\nseed ").unwrap_or(0);
         let lines = self.output[start..].trim().lines();
         let summary: Vec<_> = lines.filter(|line| !line.starts_with("checked ")).collect();
-        let profile = if cfg!(debug_assertions) {
-            ""
-        } else {
-            " --release"
-        };
-        let replay = format!("cargo run{profile} -p sim {}", self.arguments);
+        let replay = format!("{} {}", testdata::binary("sim").display(), self.arguments);
         (!self.is_success)
             .then(|| format!("`{replay}` replays this failure:\n{}", summary.join("\n")))
     }
@@ -75,26 +91,40 @@ struct Counts {
     n_excused: u64,
 }
 
+impl Counts {
+    /// Returns a failure if the check of `subject` has excused more than `percent` of its cases.
+    fn excess(&self, subject: &str, percent: u64) -> Option<String> {
+        let n_cases = self.n_judged + self.n_excused;
+        (100 * self.n_excused > percent * n_cases).then(|| {
+            format!(
+                "{} of {n_cases} {subject} are excused, more than {percent} %",
+                self.n_excused
+            )
+        })
+    }
+}
+
 /// The runs that the environment asks for.
+#[derive(PartialEq)]
 struct Plan {
     first_seed: u64,
     n_seeds: u64,
-    has_all_scenarios: bool,
 }
 
 impl Plan {
+    const DEFAULT: Self = Self {
+        first_seed: 0,
+        n_seeds: 12,
+    };
+
     fn from_env() -> Self {
         let number = |name| {
             let parsed = env::var(name).ok()?.parse::<u64>();
             Some(parsed.unwrap_or_else(|error| panic!("{name} is not a number: {error}")))
         };
-        let is_ci = env::var("CI").is_ok_and(|value| !["", "0", "false"].contains(&&*value));
-        let first_seed = number("PLEIADES_SIM_FIRST_SEED");
-        let n_seeds = number("PLEIADES_SIM_SEEDS").unwrap_or(if is_ci { 12 } else { 2 });
         Self {
-            first_seed: first_seed.unwrap_or(0),
-            n_seeds,
-            has_all_scenarios: is_ci || first_seed.is_some() || n_seeds >= SEEDS_PER_SCENARIO,
+            first_seed: number("PLEIADES_SIM_FIRST_SEED").unwrap_or(Self::DEFAULT.first_seed),
+            n_seeds: number("PLEIADES_SIM_SEEDS").unwrap_or(Self::DEFAULT.n_seeds),
         }
     }
 
@@ -140,30 +170,43 @@ fn simulate_all(
 #[test]
 fn the_guarantees_hold_in_the_scenarios() {
     let plan = Plan::from_env();
-    let names = if plan.has_all_scenarios {
-        SCENARIOS.iter().map(|scenario| scenario.name).collect()
-    } else {
-        QUICK_SCENARIOS.to_vec()
-    };
     let seeds = plan.seeds((plan.n_seeds / SEEDS_PER_SCENARIO).max(1));
-    let runs = seeds.flat_map(|seed| names.iter().map(move |name| format!("{seed} {name}")));
-    let (mut failures, totals) = simulate_all(runs);
-    if totals.is_empty() {
-        failures.push("no run has reported its checks".to_owned());
-    }
-    for (subject, counts) in totals {
-        if plan.has_all_scenarios && counts.n_judged * MAX_EXCUSED_PER_JUDGED <= counts.n_excused {
-            failures.push(format!("the scenarios judge too few {subject}"));
+    let runs = seeds.flat_map(|seed| {
+        SCENARIOS
+            .iter()
+            .map(move |one| format!("{seed} {}", one.name))
+    });
+    let (mut failures, mut totals) = simulate_all(runs);
+    let margin = if plan == Plan::DEFAULT {
+        0
+    } else {
+        MARGIN_OF_OTHER_SEEDS
+    };
+    for (subject, percent, _) in MAX_EXCUSED {
+        match totals.remove(*subject).filter(|counts| counts.n_judged > 0) {
+            Some(counts) => failures.extend(counts.excess(subject, percent + margin)),
+            None => failures.push(format!("no scenario has judged {subject}")),
         }
     }
+    failures.extend(
+        totals
+            .keys()
+            .map(|subject| format!("MAX_EXCUSED lacks {subject}")),
+    );
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
 #[test]
 fn the_guarantees_hold_with_random_faults() {
     let plan = Plan::from_env();
-    let (failures, _) = simulate_all(plan.seeds(plan.n_seeds).map(|seed| seed.to_string()));
+    let (failures, totals) = simulate_all(plan.seeds(plan.n_seeds).map(|seed| seed.to_string()));
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    // Other seeds draw other faults, which excuse other shares.
+    if plan == Plan::DEFAULT {
+        for (subject, _, percent) in MAX_EXCUSED {
+            assert_eq!(totals[*subject].excess(subject, *percent), None);
+        }
+    }
 }
 
 #[test]

@@ -1,12 +1,12 @@
 //! Finds the files and programs that tests need; a development dependency only.
-mod needs;
 mod odd_pages;
+mod programs;
 mod released;
 
 use std::path::{Path, PathBuf};
 
-pub use needs::{has_program, has_user_namespaces, is_ci, program};
 pub use odd_pages::{OddPage, odd_pages};
+pub use programs::{binary, program};
 pub use released::{assert_released, check_released, recorded_release, releases_with};
 
 /// Returns a path below the repository's own `testdata/`.

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use tokio::process::Command;
 
 /// The programs, which must be in `PATH`.
-pub const PROGRAMS: [&str; 3] = [
+const PROGRAMS: [&str; 3] = [
     "prometheus-pushgateway",
     "prometheus-blackbox-exporter",
     "prometheus-node-exporter",

@@ -6,9 +6,7 @@ use harness::{Api, Process, command, free_address, until};
 use model::Labels;
 use serde_json::Value;
 
-use crate::support::{
-    NODE_EXPORTER, PROMETHEUS, are_installed, labels, pleiades, prometheus, wait_for_series,
-};
+use crate::support::{NODE_EXPORTER, labels, pleiades, prometheus, wait_for_series};
 
 /// Series that never change while the machine is up and the exporter runs.
 const CONSTANTS: [&str; 8] = [
@@ -131,9 +129,6 @@ fn same_cardinalities(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn both_store_the_same_series_and_constants_of_a_node_exporter() {
-    if !are_installed(&[PROMETHEUS, NODE_EXPORTER]) {
-        return;
-    }
     let folder = tempfile::tempdir().unwrap();
     let address = free_address();
     let listen = format!("--web.listen-address={address}");

@@ -5,7 +5,7 @@
 use loadtest::compare;
 use model::Millis;
 
-use crate::support::{PROMETHEUS, SteppedFleet, are_installed, pleiades, prometheus};
+use crate::support::{SteppedFleet, pleiades, prometheus};
 
 const QUERIES: &str = r#"
 count by (job) ({__name__=~"app_.+"})
@@ -32,9 +32,6 @@ histogram_quantile(0.9, app_http_request_duration_seconds_bucket)
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pleiades_returns_the_same_results_as_prometheus() {
-    if !are_installed(&[PROMETHEUS]) {
-        return;
-    }
     let folder = tempfile::tempdir().unwrap();
     let fleet = SteppedFleet::start(11).await;
     let (_ours, ours) = pleiades(&folder.path().join("ours"), &fleet.job).await;

@@ -8,7 +8,7 @@ use loadtest::{
 };
 use model::{Labels, Millis, Timestamp};
 
-use crate::support::{PROMETHEUS, SteppedFleet, are_installed, labels, prometheus};
+use crate::support::{SteppedFleet, labels, prometheus};
 
 /// Returns the series of a target at `at`, as the query API returns them without `job` and `instance`.
 fn expected(fleet: &Fleet, target: usize, at: Timestamp) -> Vec<(Labels, f64)> {
@@ -43,9 +43,6 @@ fn parse_result(series: &[Series]) -> Vec<(Labels, f64)> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_servers_store_exactly_the_samples_of_the_fleet() {
-    if !are_installed(&[PROMETHEUS]) {
-        return;
-    }
     let folder = tempfile::tempdir().unwrap();
     let stepped = SteppedFleet::start(7).await;
     let (_left, left) = prometheus(&folder.path().join("left"), &stepped.job).await;

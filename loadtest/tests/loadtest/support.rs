@@ -16,7 +16,11 @@ use tokio::{net::TcpListener, sync::watch};
 /// Starts `pleiades all` in the new directory `folder`. `job` is its only scrape configuration, as a YAML list item.
 pub(crate) async fn pleiades(folder: &Path, job: &str) -> (Process, Api) {
     let config = write_config(folder, job);
-    let server = ServerCommand::pleiades(command(pleiades_binary()), &config, &folder.join("data"));
+    let server = ServerCommand::pleiades(
+        command(testdata::binary("pleiades")),
+        &config,
+        &folder.join("data"),
+    );
     server.start().await.unwrap()
 }
 
@@ -109,24 +113,6 @@ impl SteppedFleet {
         }
         *self.time.borrow()
     }
-}
-
-/// Returns the binary in the target directory of this test.
-pub(crate) fn pleiades_binary() -> PathBuf {
-    let test = std::env::current_exe().unwrap();
-    let folder: Option<PathBuf> = test.ancestors().nth(2).map(Path::to_owned);
-    let program = folder.unwrap().join("pleiades");
-    assert!(
-        program.exists(),
-        "{} is missing: run `cargo build -p pleiades` or `cargo test --workspace`",
-        program.display()
-    );
-    program
-}
-
-/// Returns false if the calling test must be skipped, because one of `programs` is not installed.
-pub(crate) fn are_installed(programs: &[&str]) -> bool {
-    programs.iter().copied().all(testdata::has_program)
 }
 
 /// The binaries of Debian's packages.

@@ -32,18 +32,13 @@ const OVERLAYS: [&str; 5] = [
     "kube-prometheus",
 ];
 
-/// Returns false if the calling test must be skipped.
-fn has_kubectl() -> bool {
-    testdata::has_program("kubectl")
-}
-
 /// Renders an overlay with `kubectl kustomize`.
 fn render(overlay: &str) -> Vec<Value> {
     serde_saphyr::from_multiple(&render_text(&deploy_dir().join("overlays").join(overlay))).unwrap()
 }
 
 fn render_text(folder: &Path) -> String {
-    let kubectl = testdata::program("kubectl").unwrap();
+    let kubectl = testdata::program("kubectl");
     let output = Command::new(kubectl).arg("kustomize").arg(folder).output();
     let output = output.unwrap();
     let errors = String::from_utf8_lossy(&output.stderr);
@@ -81,9 +76,6 @@ fn named<'o>(objects: &'o [Value], kind: &str, name: &str) -> &'o Value {
 
 #[test]
 fn each_role_has_a_workload_a_service_and_a_disruption_budget() {
-    if !has_kubectl() {
-        return;
-    }
     let objects = render("default");
     for (role, kind) in [
         ("discoverer", "StatefulSet"),
@@ -125,9 +117,6 @@ fn each_role_has_a_workload_a_service_and_a_disruption_budget() {
 
 #[test]
 fn command_lines_and_environment_variables_are_accepted_by_the_program() {
-    if !has_kubectl() {
-        return;
-    }
     for workload in workloads(&OVERLAYS.map(render).concat()) {
         let container = container(workload);
         let texts = |value: &Value| -> Vec<String> {
@@ -179,9 +168,6 @@ fn command_lines_and_environment_variables_are_accepted_by_the_program() {
 
 #[test]
 fn each_role_has_a_certificate_of_its_own() {
-    if !has_kubectl() {
-        return;
-    }
     let objects = render("default");
     let renewal = named(&objects, "Deployment", "certificates");
     let line = container(renewal)["args"].as_array().unwrap().iter();
@@ -202,9 +188,6 @@ fn each_role_has_a_certificate_of_its_own() {
 /// A Job cannot be applied again with another image, and one that is deleted when it has finished is created again.
 #[test]
 fn all_objects_can_be_applied_again() {
-    if !has_kubectl() {
-        return;
-    }
     for object in OVERLAYS.map(render).concat() {
         assert_ne!(object["kind"], "Job", "{}", object["metadata"]["name"]);
     }
@@ -212,9 +195,6 @@ fn all_objects_can_be_applied_again() {
 
 #[test]
 fn no_overlay_enables_calls_that_change_something() {
-    if !has_kubectl() {
-        return;
-    }
     for overlay in ["complete", "default", "kube-prometheus", "operator"] {
         for workload in workloads(&render(overlay)) {
             let container = container(workload).to_string();
@@ -227,9 +207,6 @@ fn no_overlay_enables_calls_that_change_something() {
 
 #[test]
 fn only_members_reach_grpc_ports() {
-    if !has_kubectl() {
-        return;
-    }
     let objects = render("default");
     let all = named(&objects, "NetworkPolicy", "pleiades");
     let member = json!({"matchLabels": {"app.kubernetes.io/name": "pleiades"}});
@@ -253,9 +230,6 @@ fn only_members_reach_grpc_ports() {
 
 #[test]
 fn there_are_at_least_as_many_ingesters_as_copies() {
-    if !has_kubectl() {
-        return;
-    }
     let objects = render("default");
     let named = |kind: &str, name: &str| {
         let mut found = objects.iter().filter(|object| object["kind"] == kind);
@@ -309,9 +283,6 @@ fn the_prometheus_object_of_the_operator_component_is_valid() {
 
 #[test]
 fn pods_are_restricted_and_images_pinned() {
-    if !has_kubectl() {
-        return;
-    }
     for overlay in OVERLAYS {
         for workload in all_workloads(&render(overlay)) {
             let name = workload["metadata"]["name"].as_str().unwrap();
@@ -362,9 +333,6 @@ const REQUESTED_SERIES: &str = "250000";
 
 #[test]
 fn requests_limits_and_volumes_are_those_of_pleiades_size() {
-    if !has_kubectl() {
-        return;
-    }
     let objects = render("default");
     let resources = |series| match Cli::parse_from(["pleiades", "size", "--series", series]).command
     {
@@ -416,9 +384,6 @@ fn render_overlay(kustomization: &str, files: &[(&str, &str)]) -> Vec<Value> {
 
 #[test]
 fn the_autoscaling_component_removes_the_number_of_ingesters() {
-    if !has_kubectl() {
-        return;
-    }
     let text =
         "resources:\n- deploy/overlays/complete\ncomponents:\n- deploy/components/autoscaling\n";
     let objects = render_overlay(text, &[]);
@@ -430,9 +395,6 @@ fn the_autoscaling_component_removes_the_number_of_ingesters() {
 
 #[test]
 fn the_documented_overlay_renders() {
-    if !has_kubectl() {
-        return;
-    }
     let page =
         std::fs::read_to_string(deploy_dir().join("../docs/getting-started/install.md")).unwrap();
     let example = page.split("```yaml\n").nth(1).unwrap();
@@ -449,9 +411,6 @@ fn the_documented_overlay_renders() {
 
 #[test]
 fn the_documented_overlay_sets_up_an_archive() {
-    if !has_kubectl() {
-        return;
-    }
     let page =
         std::fs::read_to_string(deploy_dir().join("../docs/getting-started/install.md")).unwrap();
     let mut examples = page

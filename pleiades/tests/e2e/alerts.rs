@@ -6,7 +6,7 @@ use harness::{Cluster, equal, until};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::support::{Pages, pleiades, start_cluster, turn};
+use crate::support::{Pages, pleiades, start_cluster};
 
 const TARGETS: usize = 20;
 
@@ -61,7 +61,6 @@ async fn until_rules(cluster: &Cluster, expected: Value) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn while_an_ingester_is_missing_each_rule_does_what_is_safe() {
-    let _turn = turn().await;
     let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
     // Only recent samples count: the first ingester may have scraped all targets before the second one joined.
     let recent = r#"last_over_time(up{job="pages"}[5s])"#;
@@ -104,7 +103,6 @@ async fn while_an_ingester_is_missing_each_rule_does_what_is_safe() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_querier_and_a_ruler_that_restart_without_discoverers_continue_the_alerts() {
-    let _turn = turn().await;
     let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
     let groups = "{name: a, rules: [{alert: '⚠️ โหลดสูง', expr: count(up) > 0, for: 1s}]}";
     let cluster = with_rules(

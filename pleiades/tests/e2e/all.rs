@@ -10,7 +10,7 @@ use http::Method;
 use rustix::process::Signal;
 use serde_json::{Value, json};
 
-use crate::support::{Pages, now, pleiades, start_all, turn};
+use crate::support::{Pages, now, pleiades, start_all};
 
 /// A running `pleiades all`.
 struct Server {
@@ -71,7 +71,6 @@ impl Server {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_failing_scrape_reports_its_error_and_affects_no_other_target() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     let closed = free_address();
@@ -148,7 +147,6 @@ async fn a_failing_scrape_reports_its_error_and_affects_no_other_target() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_typo_is_reported_with_its_line_and_does_not_change_the_configuration() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     let good = pages.config(1, "1s");
@@ -207,7 +205,6 @@ async fn an_unknown_flag_is_an_error_that_names_it() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_restart_keeps_all_samples() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     let config = pages.config(3, "1s");
@@ -254,7 +251,6 @@ async fn a_restart_keeps_all_samples() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rules_are_recorded_and_alerts_are_sent_to_alertmanager() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     let rules = "groups:\n- name: of pages\n  interval: 1s\n  rules:\n  \

@@ -15,7 +15,7 @@ use harness::{Api, Process, Query, ServerCommand, ShiftedClock, until};
 use model::Millis;
 use serde_json::Value;
 
-use crate::support::{BINARY, now};
+use crate::support::{binary, now};
 
 const DAY: i64 = 86_400;
 
@@ -68,7 +68,7 @@ impl Site {
     /// Returns the command of `pleiades all` with its data in `name`.
     fn all(&self, name: &str) -> ServerCommand {
         let command = ServerCommand::pleiades(
-            self.clock.command(BINARY),
+            self.clock.command(binary()),
             &self.path("prometheus.yml"),
             &self.path(name),
         );

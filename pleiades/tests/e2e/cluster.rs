@@ -9,7 +9,7 @@ use harness::{Cluster, equal, until};
 use http::Method;
 use rustix::process::Signal;
 
-use crate::support::{Pages, now, start_cluster, turn};
+use crate::support::{Pages, now, start_cluster};
 
 const TARGETS: usize = 20;
 /// The scrape interval in seconds.
@@ -71,7 +71,6 @@ impl Scene {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn no_sample_is_lost_when_members_crash_freeze_and_restart() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     let config = pages.config(TARGETS, "1s");

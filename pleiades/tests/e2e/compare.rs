@@ -5,16 +5,12 @@ use harness::{Api, equal, until, write_request};
 use model::Labels;
 use serde_json::{Value, json};
 
-use crate::support::{Pages, assert_prints, now, printed, prometheus, start_all, turn};
+use crate::support::{Pages, assert_prints, now, printed, prometheus, start_all};
 
 const RULES: &str = "groups: [{name: g, rules: [{record: 'job:level', expr: sum by (job) (level)}, {alert: High, expr: 'level{job=\"same\"} > 2'}]}]";
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_equal_shadow_differs_in_nothing_and_planted_differences_get_their_causes() {
-    if !testdata::has_program("prometheus") {
-        return;
-    }
-    let _turn = turn().await;
     let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
     let write = |name: &str, text: &str| {
         fs::write(dir.path().join(name), text).unwrap();
@@ -124,10 +120,6 @@ async fn an_equal_shadow_differs_in_nothing_and_planted_differences_get_their_ca
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_is_missing_or_not_compared_is_named_until_prometheus_can_be_switched_off() {
-    if !testdata::has_program("prometheus") {
-        return;
-    }
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let (config, dashboard) = (dir.path().join("empty.yml"), dir.path().join("d.json"));
     fs::write(&config, "").unwrap();

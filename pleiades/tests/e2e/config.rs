@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 use harness::{ServerCommand, command, equal, free_address, until};
 use http::Method;
 
-use crate::support::{BINARY, Pages, output, pleiades, start_all, turn};
+use crate::support::{Pages, binary, output, pleiades, start_all};
 
 const TYPO: &str = "global:\n  scrape_interval: 1s\nscrape_confgs: []\n";
 const TYPO_ERROR: &str =
@@ -12,7 +12,7 @@ const TYPO_ERROR: &str =
 
 /// Runs `pleiades all`, which must refuse `config`, and returns its error.
 async fn refusal(config: &Path) -> String {
-    let server = ServerCommand::pleiades(command(BINARY), config, &config.with_file_name("data"));
+    let server = ServerCommand::pleiades(command(binary()), config, &config.with_file_name("data"));
     let output = output(server.into_command(), &["--log.level=error"]).await;
     assert_eq!(output.status.code(), Some(1));
     String::from_utf8_lossy(&output.stderr).into_owned()
@@ -20,7 +20,6 @@ async fn refusal(config: &Path) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn the_first_start_fails_with_an_invalid_configuration() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("prometheus.yml");
 
@@ -41,7 +40,6 @@ async fn the_first_start_fails_with_an_invalid_configuration() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reload_keeps_the_last_valid_configuration_and_a_restart_fails() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("prometheus.yml");
     let pages = Pages::start().await;
@@ -71,7 +69,6 @@ async fn a_reload_keeps_the_last_valid_configuration_and_a_restart_fails() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_local_cluster_reports_the_member_that_fails() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("prometheus.yml");
     fs::write(&path, TYPO).unwrap();
@@ -94,7 +91,6 @@ async fn a_local_cluster_reports_the_member_that_fails() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn unsupported_service_discovery_is_an_error_unless_it_is_skipped() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("prometheus.yml");
     let pages = Pages::start().await;
@@ -142,7 +138,6 @@ async fn unsupported_service_discovery_is_an_error_unless_it_is_skipped() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rules_can_use_experimental_functions_if_enabled() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("prometheus.yml");
     let pages = Pages::start().await;

@@ -3,13 +3,12 @@ use std::fs;
 
 use harness::{Series, equal, until};
 
-use crate::support::{Pages, now, start_cluster, turn};
+use crate::support::{Pages, now, start_cluster};
 
 const TARGETS: usize = 20;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn synced_samples_survive_when_all_processes_are_killed() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     let config = pages.config(TARGETS, "1s");

@@ -2,13 +2,12 @@
 use harness::{TIMEOUT, equal, until};
 use http::Method;
 
-use crate::support::{Pages, now, start_cluster, turn};
+use crate::support::{Pages, now, start_cluster};
 
 const TARGETS: usize = 5;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_ingester_that_was_down_during_a_deletion_brings_no_samples_back() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     let config = pages.config(TARGETS, "1s");

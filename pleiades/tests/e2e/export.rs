@@ -9,9 +9,7 @@ use model::{
 use remote::{Encoder, Version};
 use tokio::process::Command;
 
-use crate::support::{
-    Pages, assert_prints, now, printed, prometheus, start_all, start_cluster, turn,
-};
+use crate::support::{Pages, assert_prints, now, printed, prometheus, start_all, start_cluster};
 
 const QUERIES: [&str; 4] = [
     "{job='old'}[3d]",
@@ -100,10 +98,6 @@ async fn assert_same(wanted: &Api, got: &Api, time: f64, queries: &[&str]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn prometheus_gets_back_the_samples_that_it_had() {
-    if !testdata::has_program("prometheus") {
-        return;
-    }
-    let _turn = turn().await;
     let (dir, end) = (tempfile::tempdir().unwrap(), now().floor());
     let config = "global: {external_labels: {site: east, region: eu}}";
     let (_first, first) = prometheus(&dir.path().join("first"), config).await;
@@ -163,7 +157,6 @@ async fn prometheus_gets_back_the_samples_that_it_had() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_process_moves_into_a_cluster_which_exports_without_one_ingester() {
-    let _turn = turn().await;
     let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
     let flags = ["--web.enable-remote-write-receiver"];
     let (_own, own) = start(dir.path(), "own", &pages.config(3, "1s"), &flags).await;

@@ -4,7 +4,7 @@ use std::fs;
 use harness::{Api, TIMEOUT, equal, free_address, until};
 use http::{Method, header};
 
-use crate::support::{Pages, now, pleiades, start_all, turn};
+use crate::support::{Pages, now, pleiades, start_all};
 
 /// Returns the origin that the API at `url` allows in its answer to a page of `origin`.
 async fn allowed_origin(url: &str, origin: &'static str) -> Option<String> {
@@ -23,7 +23,6 @@ async fn allowed_origin(url: &str, origin: &'static str) -> Option<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_command_line_of_prometheus_has_its_effects() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let (path, pages, second) = (
         dir.path().join("p.yml"),
@@ -88,7 +87,6 @@ async fn a_command_line_of_prometheus_has_its_effects() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_import_into_a_new_directory_is_served_and_a_size_alone_lifts_the_retention_time() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let [config, input, data] = ["p.yml", "a.om", "data"].map(|name| dir.path().join(name));
     let at = now().floor() - 40.0 * 86_400.0;

@@ -11,7 +11,7 @@ use http::Method;
 use rustix::process::Signal;
 use tokio::process::Command;
 
-use crate::support::{BINARY, Pages, now, turn};
+use crate::support::{Pages, binary, now};
 
 const N_TARGETS: usize = 10;
 /// The number of failed appends to wait for. They take some seconds, in which syncs and maintenance fail too.
@@ -35,17 +35,13 @@ fn fill(file: &Path) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_server_with_a_full_disk_answers_queries_and_recovers_when_space_is_freed() {
-    if !testdata::has_user_namespaces() {
-        return;
-    }
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let (disk, config) = (dir.path().join("disk"), dir.path().join("prometheus.yml"));
     fs::create_dir(&disk).unwrap();
     let pages = Pages::start().await;
     fs::write(&config, pages.config_with_many_series(N_TARGETS, "500ms")).unwrap();
     let mut shell = with_small_disk(&disk, &format!("{MOUNT} && shift && exec \"$@\""));
-    shell.arg(BINARY);
+    shell.arg(binary());
     let server = ServerCommand::pleiades(shell, &config, &disk.join("data"));
     let (process, api) = server.start().await.unwrap();
     let are_up = async |n: usize| equal(api.value("sum(up{job=\"pages\"})").await?, n as f64);

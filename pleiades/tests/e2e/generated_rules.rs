@@ -7,7 +7,7 @@ use harness::{Api, until, write_request};
 use model::{Labels, STALE_NAN};
 use serde_json::{Value, json};
 
-use crate::support::{assert_prints, now, pleiades, printed, prometheus, start_all, turn};
+use crate::support::{assert_prints, now, pleiades, printed, prometheus, start_all};
 
 const N_GROUPS: u64 = 8;
 /// The seconds with samples, each with an evaluation.
@@ -202,7 +202,7 @@ fn millis(seconds: f64) -> i64 {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn all_ways_to_evaluate_rules_agree() {
-    let (_turn, dir) = (turn().await, tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
     let (dir, first_seed) = (
         dir.path(),
         std::env::var("PLEIADES_RULES_SEED").map_or(0, |seed| seed.parse().unwrap()),

@@ -8,7 +8,7 @@ use harness::{Api, equal, until};
 use http::Method;
 use serde_json::{Value, json};
 
-use crate::support::{Pages, now, start_all, turn};
+use crate::support::{Pages, now, start_all};
 
 /// Sends a request with its parameters where Grafana puts them, and returns the answer.
 async fn call(api: &Api, method: &Method, path: &str, parameters: &[(&str, &str)]) -> (u16, Value) {
@@ -43,7 +43,6 @@ fn has(list: &Value, item: &str) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_request_of_grafana_is_answered() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     let rules = "groups:\n- name: of pages\n  interval: 1s\n  rules:\n  \

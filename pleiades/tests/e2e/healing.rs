@@ -3,7 +3,7 @@ use std::{fs, path::Path};
 
 use harness::{Cluster, Process, command, equal, free_address, until};
 
-use crate::support::{BINARY, Pages, now, pleiades, start_cluster, turn};
+use crate::support::{Pages, binary, now, pleiades, start_cluster};
 
 async fn scrapes(cluster: &Cluster, n_targets: usize) {
     let expr = format!("count(timestamp(up{{job=\"pages\"}}) >= {})", now());
@@ -33,7 +33,6 @@ async fn replicated(dir: &Path, pages: &Pages) -> Cluster {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn lost_discoverers_are_restored() {
-    let _turn = turn().await;
     let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
     let cluster = replicated(dir.path(), &pages).await;
     let before = now();
@@ -51,7 +50,6 @@ async fn lost_discoverers_are_restored() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_dead_ingester_can_be_given_up() {
-    let _turn = turn().await;
     let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
     let cluster = replicated(dir.path(), &pages).await;
     let before = now();
@@ -77,7 +75,6 @@ async fn a_dead_ingester_can_be_given_up() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn disks_continue_in_a_new_cluster_with_other_addresses_and_targets() {
-    let _turn = turn().await;
     let [old_dir, new_dir] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let (old_pages, new_pages) = (Pages::start().await, Pages::start().await);
     let sizes = ["--discoverers=1", "--ingesters=3"];
@@ -119,7 +116,9 @@ async fn disks_continue_in_a_new_cluster_with_other_addresses_and_targets() {
     assert_eq!(state["replicationFactor"], 1);
     let members = state["members"].as_array().unwrap();
     let ingester = members.iter().find(|m| m["id"] == "ingester-0").unwrap();
-    assert_eq!(ingester["version"], env!("CARGO_PKG_VERSION"));
+    // An optimized binary adds its commit.
+    let version = ingester["version"].as_str().unwrap().split('+').next();
+    assert_eq!(version, Some(env!("CARGO_PKG_VERSION")));
     assert!(
         ingester["memoryBytes"].as_u64() > Some(1 << 20),
         "{ingester}"
@@ -128,7 +127,6 @@ async fn disks_continue_in_a_new_cluster_with_other_addresses_and_targets() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_disk_of_another_cluster_is_refused_unless_it_is_adopted() {
-    let _turn = turn().await;
     let [own_dir, other_dir] = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let (own_pages, other_pages) = (Pages::start().await, Pages::start().await);
     let single = ["--discoverers=1", "--ingesters=1", "--replication-factor=1"];
@@ -160,7 +158,7 @@ async fn a_disk_of_another_cluster_is_refused_unless_it_is_adopted() {
 
     args.push("--cluster.adopt-disk");
     let log = own_dir.path().join("guest.log");
-    let _guest = Process::start(command(BINARY).args(args), &log).unwrap();
+    let _guest = Process::start(command(binary()).args(args), &log).unwrap();
     until("its samples are in the answers", async || {
         equal(
             own.api()

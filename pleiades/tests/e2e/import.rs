@@ -6,9 +6,7 @@ use http::Method;
 use serde_json::{Value, json};
 use tokio::process::Command;
 
-use crate::support::{
-    Pages, assert_prints, now, printed, prometheus, start_all, start_cluster, turn,
-};
+use crate::support::{Pages, assert_prints, now, printed, prometheus, start_all, start_cluster};
 
 /// Returns a file in which 20 instances have `metric` at `times`.
 fn text(metric: &str, times: impl Iterator<Item = i64> + Clone) -> String {
@@ -62,10 +60,6 @@ async fn server(dir: &Path, config: &str) -> (Process, Api) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn imported_history_outlasts_a_kill_a_lost_disk_and_scaling_in() {
-    if !testdata::has_program("prometheus") {
-        return;
-    }
-    let _turn = turn().await;
     let (dir, end) = (tempfile::tempdir().unwrap(), now() as i64 - 4 * 3600);
     let (source, file) = (dir.path().join("peer/data"), dir.path().join("offline.txt"));
     write_blocks(&text("old", (end - 180_000..end).step_by(600)), &source).await;
@@ -145,10 +139,6 @@ async fn imported_history_outlasts_a_kill_a_lost_disk_and_scaling_in() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn series_continue_across_the_cut_without_a_gap_or_a_double() {
-    if !testdata::has_program("prometheus") {
-        return;
-    }
-    let _turn = turn().await;
     let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
     let config = pages.config(3, "1s");
     let (_peer, peer) = prometheus(&dir.path().join("peer"), &config).await;
@@ -227,10 +217,6 @@ async fn series_continue_across_the_cut_without_a_gap_or_a_double() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_bucket_gives_one_replica_with_its_gaps_filled_and_names_damaged_blocks() {
-    if !testdata::has_program("promtool") {
-        return;
-    }
-    let _turn = turn().await;
     let (dir, start) = (
         tempfile::tempdir().unwrap(),
         (now() as i64 / 7200 - 3) * 7200,
@@ -286,7 +272,6 @@ async fn a_bucket_gives_one_replica_with_its_gaps_filled_and_names_damaged_block
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_error_in_text_names_its_line_and_what_is_stored() {
-    let _turn = turn().await;
     let (dir, end) = (tempfile::tempdir().unwrap(), now() as i64 - 600);
     let ((_own, api), file) = (server(dir.path(), "").await, dir.path().join("text"));
     let whole = text(&"m".repeat(200), end - 1000..end);
@@ -310,7 +295,6 @@ async fn an_error_in_text_names_its_line_and_what_is_stored() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn what_retention_drops_is_said() {
-    let _turn = turn().await;
     let (dir, old) = (tempfile::tempdir().unwrap(), testdata::own("blocks"));
     let ((_own, api), file) = (server(dir.path(), "").await, dir.path().join("text"));
     until("the ingester reports its retention", async || {
@@ -361,10 +345,6 @@ async fn add_block(bucket: &Path, series: &[&str], fields: Value) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nothing_is_dropped_or_merged_without_a_count_and_a_name() {
-    if !testdata::has_program("promtool") {
-        return;
-    }
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let ((_own, api), bucket) = (server(dir.path(), "").await, |name| dir.path().join(name));
     let count = async |metric: &str| {
@@ -440,7 +420,6 @@ async fn nothing_is_dropped_or_merged_without_a_count_and_a_name() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn bounds_get_the_spelling_with_which_their_series_continue() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let ((_own, api), file) = (server(dir.path(), "").await, dir.path().join("text"));
     let load = async |series: &[&str], age: i64, flags: &[&str]| {

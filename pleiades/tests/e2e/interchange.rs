@@ -6,7 +6,7 @@ use http::Method;
 use model::Labels;
 use serde_json::Value;
 
-use crate::support::{Pages, now, prometheus, prometheus_on, start_all, start_cluster, turn};
+use crate::support::{Pages, now, prometheus, prometheus_on, start_all, start_cluster};
 
 fn config(pages: &Pages) -> String {
     format!(
@@ -37,10 +37,6 @@ async fn assert_same(wanted: &Api, got: &Api, time: f64, queries: &[&str]) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn receivers_get_every_sample_after_their_outage_and_the_loss_of_a_sender() {
-    if !testdata::has_program("prometheus") {
-        return;
-    }
-    let _turn = turn().await;
     let (dir, pages, address) = (
         tempfile::tempdir().unwrap(),
         Pages::start().await,
@@ -128,10 +124,6 @@ async fn receivers_get_every_sample_after_their_outage_and_the_loss_of_a_sender(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_sender_that_stops_and_returns_repeats_nothing() {
-    if !testdata::has_program("prometheus") {
-        return;
-    }
-    let _turn = turn().await;
     let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
     let (_process, receiver) = prometheus(&dir.path().join("receiver"), "").await;
     let rules = (0..8).map(|i| format!("{{record: 'a:b{i}', expr: vector(time())}}"));
@@ -175,10 +167,6 @@ async fn a_sender_that_stops_and_returns_repeats_nothing() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn prometheus_and_pleiades_read_and_federate_from_each_other() {
-    if !testdata::has_program("prometheus") {
-        return;
-    }
-    let _turn = turn().await;
     let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
     let start = async |name: &str, config: String| {
         let file = dir.path().join(name).with_extension("yml");
@@ -257,7 +245,6 @@ async fn prometheus_and_pleiades_read_and_federate_from_each_other() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_process_that_is_ready_accepts_the_first_push() {
-    let _turn = turn().await;
     for _ in 0..3 {
         let dir = tempfile::tempdir().unwrap();
         let config = dir.path().join("empty.yml");
@@ -276,7 +263,6 @@ async fn a_process_that_is_ready_accepts_the_first_push() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_shadow_sends_nothing_unless_it_is_told_to() {
-    let _turn = turn().await;
     let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
     let start = async |name: &str, config: String, flags: &[&str]| {
         let file = dir.path().join(name).with_extension("yml");

@@ -8,7 +8,7 @@ use anyhow::bail;
 use fastrand::Rng;
 use harness::{Api, equal, until};
 
-use crate::support::{Pages, known_value, now, pleiades, start_all, turn};
+use crate::support::{Pages, known_value, now, pleiades, start_all};
 
 const TARGETS: usize = 4;
 /// The number of kills, unless the environment variable `KILLS` sets it.
@@ -45,7 +45,6 @@ async fn samples(api: &Api) -> anyhow::Result<Samples> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_process_killed_at_any_time_loses_no_sample_and_stores_no_wrong_one() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     let config = dir.path().join("prometheus.yml");

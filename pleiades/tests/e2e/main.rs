@@ -1,6 +1,6 @@
 //! End-to-end tests of the binary with real processes, sockets and signals.
 //!
-//! Each test has its own directory and ports and kills its processes when it ends. At most three tests run at a time.
+//! Each test has its own directory and ports and kills its processes when it ends.
 mod alerts;
 mod all;
 mod archive;

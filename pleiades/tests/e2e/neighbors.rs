@@ -6,7 +6,7 @@ use model::Labels;
 use serde_json::json;
 use tokio::net::TcpListener;
 
-use crate::support::{now, start_all, start_cluster, turn};
+use crate::support::{now, start_all, start_cluster};
 
 const PLEIADES: &str = env!("CARGO_BIN_EXE_pleiades");
 const RECEIVER: &str = "--web.enable-remote-write-receiver";
@@ -30,7 +30,7 @@ async fn push(api: &Api, value: f64) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rules_run_while_queries_have_all_places() {
-    let (_turn, dir) = (turn().await, tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let remote = json!({"url": format!("http://{}", silent.local_addr().unwrap()), "read_recent": true, "remote_timeout": "1h", "required_matchers": {"job": "old"}});
     let flags = ["--query.max-concurrency=1", "--query.timeout=1h"];
@@ -61,7 +61,7 @@ async fn rules_run_while_queries_have_all_places() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rules_and_the_list_of_series_use_remote_read() {
-    let (_turn, dirs) = (turn().await, [(); 2].map(|()| tempfile::tempdir().unwrap()));
+    let dirs = [(); 2].map(|()| tempfile::tempdir().unwrap());
     let (_origin, origin) = start(dirs[0].path(), "", "nothing", &[RECEIVER]).await;
     push(&origin, 7.0).await;
     let config = format!(
@@ -83,7 +83,7 @@ async fn rules_and_the_list_of_series_use_remote_read() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_queue_that_returns_sends_its_backlog() {
-    let (_turn, dir) = (turn().await, tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
     let (address, file) = (free_address(), dir.path().join("prometheus.yml"));
     let config = format!(
         "remote_write: [{{url: 'http://{address}/api/v1/write', queue_config: {{batch_send_deadline: 1s}}}}]"
@@ -128,7 +128,7 @@ async fn a_queue_that_returns_sends_its_backlog() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_querier_reports_a_failed_reload() {
-    let (_turn, dir) = (turn().await, tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("prometheus.yml");
     fs::write(&file, "").unwrap();
     let flags = [
@@ -158,7 +158,7 @@ async fn every_querier_reports_a_failed_reload() {
 #[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread")]
 async fn the_soft_limit_of_open_files_is_raised() {
-    let (_turn, dir) = (turn().await, tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("prometheus.yml");
     fs::write(&file, "").unwrap();
     let mut shell = command("sh");

@@ -2,11 +2,10 @@
 use anyhow::Context as _;
 use harness::{Api, Cluster, TIMEOUT, equal, until};
 
-use crate::support::{Pages, pleiades, start_all, start_cluster, turn};
+use crate::support::{Pages, pleiades, start_all, start_cluster};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_aggregation_is_pushed_down_unless_that_could_change_its_result() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     // Targets that are down have the series `up`, too.
     let targets: Vec<_> = (1..=8).map(|port| format!("127.0.0.1:{port}")).collect();
@@ -116,7 +115,6 @@ async fn check_strategies(api: &Api) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn pushed_series_are_aggregated_by_one_replica_even_if_only_one_has_a_running_digest() {
-    let _turn = turn().await;
     let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
     let rules = "groups: [{name: g, rules: [{record: 'copy:known', expr: known}]}]";
     let config = pages.config_with_known_values(8, "2s") + "rule_files: [rules.yml]\n";

@@ -10,7 +10,7 @@ use harness::{Api, Cluster, Process, Wait, command, equal, free_address, run};
 use tempfile::TempDir;
 use tokio::process::Command;
 
-use crate::support::{BINARY, output, turn};
+use crate::support::{binary, output};
 
 /// The address in the README. The tests replace it, since a developer's own cluster may be there.
 const ADDRESS: &str = "127.0.0.1:9090";
@@ -49,7 +49,7 @@ impl Checkout {
             fs::create_dir_all(path.parent().unwrap()).unwrap();
             path
         };
-        symlink(BINARY, create("bin/pleiades")).unwrap();
+        symlink(binary(), create("bin/pleiades")).unwrap();
         for file in files {
             let text = fs::read_to_string(repository().join(file)).unwrap();
             fs::write(create(file), checkout.with_own_address(&text)).unwrap();
@@ -76,14 +76,13 @@ impl Checkout {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn queries_are_complete_after_each_command_for_the_cluster() {
-    let _turn = turn().await;
     let checkout = Checkout::with(&["Makefile", "Cargo.toml"]);
     let commands = commands_below("Quick start");
     let (make, commands) = commands.split_first().unwrap();
     let print_recipe = format!("{make} --dry-run --assume-old=build");
     let recipe = run(&mut checkout.shell(&print_recipe)).await.unwrap();
     let up = checkout.shell(&recipe);
-    let cluster = Cluster::supervised_by(up, BINARY.into(), checkout.dir.path(), checkout.address);
+    let cluster = Cluster::supervised_by(up, binary(), checkout.dir.path(), checkout.address);
     let cluster = cluster.await.unwrap();
 
     let mut n_queries_without_a_member = 0;
@@ -117,7 +116,6 @@ async fn assert_complete(cluster: &Cluster) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn one_process_scrapes_itself_and_has_its_samples_when_it_is_ready_again() {
-    let _turn = turn().await;
     let [line] = commands_below("One process").try_into().unwrap();
     let config = line
         .split(' ')

@@ -13,7 +13,7 @@ use serde_json::Value;
 
 use self::queue::{Queue, Receiver};
 use crate::{
-    support::{assert_samples, pleiades_at, start_all, test_each_release, turn, unpack},
+    support::{assert_samples, pleiades_at, start_all, test_each_release, unpack},
     teams::login,
 };
 
@@ -69,7 +69,6 @@ async fn lock_host(dir: &Path) -> TcpListener {
 
 /// Asserts that the cluster in `archive` has the same samples, answers, alert, teams and backlog in this build.
 async fn assert_cluster_continues(archive: &Path) {
-    let _turn = turn().await;
     let (dir, copy) = (unpack(archive).await, unpack(archive).await);
     let expected = fs::read(dir.path().join("expected.json")).unwrap();
     let expected: Expected = serde_json::from_slice(&expected).unwrap();
@@ -123,7 +122,6 @@ async fn assert_cluster_continues(archive: &Path) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_data_directory_of_an_earlier_release_has_the_same_content() {
-    let _turn = turn().await;
     let dir = unpack(&testdata::own("release/4b9882d/data.tar.gz")).await;
     let data = dir.path().join("data");
     let expected = fs::read_to_string(dir.path().join("samples.txt")).unwrap();

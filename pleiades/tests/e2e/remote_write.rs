@@ -6,7 +6,7 @@ use std::{fs, path::Path};
 use anyhow::Context as _;
 use harness::{Api, Process, equal, until};
 
-use crate::support::{Pages, prometheus, start_all, turn};
+use crate::support::{Pages, prometheus, start_all};
 
 /// Starts a receiver with its data in `dir` that scrapes nothing.
 async fn receiver(dir: &Path) -> (Process, Api) {
@@ -20,10 +20,6 @@ async fn receiver(dir: &Path) -> (Process, Api) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn samples_from_remote_write_give_the_same_results_as_in_prometheus() {
-    if !testdata::has_program("prometheus") {
-        return;
-    }
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     let (process, received) = receiver(dir.path()).await;

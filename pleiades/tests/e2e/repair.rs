@@ -3,13 +3,12 @@ use std::{fs, path::Path, sync::Arc};
 
 use harness::{TIMEOUT, equal, until};
 
-use crate::support::{Pages, now, pleiades, start_cluster, turn};
+use crate::support::{Pages, now, pleiades, start_cluster};
 
 const TARGETS: usize = 10;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn after_a_restart_an_ingester_has_all_samples_of_the_other_one() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     fs::write(
@@ -75,7 +74,6 @@ fn damage_log(folder: &Path) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_ingester_with_a_damaged_log_imports_what_it_lost() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     let config = pages.config(TARGETS, "1s");
@@ -113,7 +111,6 @@ async fn an_ingester_with_a_damaged_log_imports_what_it_lost() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn scrubbing_copies_samples_that_coverage_does_not_know_of() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("prometheus.yml"), "").unwrap();
     let flags = [

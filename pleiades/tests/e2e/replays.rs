@@ -7,7 +7,7 @@ use http::Method;
 use model::Labels;
 use serde_json::{Value, json};
 
-use crate::support::{assert_prints, now, pleiades, printed, start_cluster, stored_samples, turn};
+use crate::support::{assert_prints, now, pleiades, printed, start_cluster, stored_samples};
 
 const RECORDED: &str = "groups: [{name: loaded, interval: 1s, rules: [{record: 'all:load', expr: sum(load)}, {record: 'all:double', expr: 'all:load * 2'}]}]";
 const ALERTS: &str = "groups: [{name: g, interval: 1m, rules: [{record: never, expr: load * 10}, {alert: High, expr: never > 50, for: 2m, labels: {to: 'team {{ $labels.instance }}'}}]}]";
@@ -18,7 +18,6 @@ const DEAD: &str = r#"groups: [{name: g, rules: [
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rules_are_tested_checked_and_recorded_over_history() {
-    let _turn = turn().await;
     let (dir, start) = (tempfile::tempdir().unwrap(), now() as i64 - 7200);
     let write = |name: &str, text: &str| {
         fs::write(dir.path().join(name), text).unwrap();

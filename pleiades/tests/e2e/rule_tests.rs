@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fs, path::Path};
 use config::{ParseContext, RuleKind, rule_tests::TestFile};
 use expect_test::expect;
 
-use crate::support::{assert_prints, printed, turn};
+use crate::support::{assert_prints, printed};
 
 async fn run(path: &Path, flags: &[&str]) -> (i32, String) {
     printed(&[&["test", "rules", path.to_str().unwrap()], flags].concat()).await
@@ -12,7 +12,6 @@ async fn run(path: &Path, flags: &[&str]) -> (i32, String) {
 
 #[tokio::test]
 async fn every_shipped_alert_fires_and_stays_quiet_in_its_test() {
-    let _turn = turn().await;
     let folder = testdata::own("../deploy/rule-tests");
     let (mut firing, mut quiet) = (BTreeSet::new(), BTreeSet::from(["Watchdog".to_owned()]));
     for path in testdata::files(&folder, ".yml") {

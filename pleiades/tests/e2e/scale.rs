@@ -3,7 +3,7 @@ use std::{fs, time::Duration};
 
 use harness::{Api, Series, TIMEOUT, equal, until};
 
-use crate::support::{Pages, now, start_cluster, turn};
+use crate::support::{Pages, now, start_cluster};
 
 /// Few enough for ten unoptimized processes on one core. `make chaos` scales under real load.
 const TARGETS: usize = 300;
@@ -14,7 +14,6 @@ const MAX_DELAY: f64 = 4.5;
 
 #[tokio::test(flavor = "multi_thread")]
 async fn scaling_from_three_to_five_ingesters_and_back_loses_no_sample() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     let config = pages.config(TARGETS, "5s");

@@ -1,11 +1,12 @@
 //! Runs PromQL scripts on a cluster of real processes.
 use std::path::PathBuf;
 
-use crate::support::{pleiades, turn};
+use futures::{StreamExt as _, stream};
+
+use crate::support::pleiades;
 
 /// Runs `scripts` on a cluster and asserts that all evaluations pass.
 async fn run(scripts: &[PathBuf]) {
-    let _turn = turn().await;
     let paths = scripts.iter().map(|path| path.to_str().unwrap());
     let args: Vec<&str> = ["promqltest", "--source=cluster"]
         .into_iter()
@@ -30,8 +31,9 @@ async fn own_scripts_pass_on_a_cluster() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a corpus: make conformance CORPUS=dir"]
 async fn public_scripts_pass_on_a_cluster() {
-    // Each script takes up to a minute, so that one process with all of them would exceed the timeout.
-    for script in testdata::files(&testdata::corpus("promqltest/public"), ".test") {
-        run(&[script]).await;
-    }
+    // A script mostly waits for its deletions, so several clusters share the scripts.
+    let scripts = testdata::files(&testdata::corpus("promqltest/public"), ".test");
+    stream::iter(scripts.chunks(1))
+        .for_each_concurrent(6, run)
+        .await;
 }

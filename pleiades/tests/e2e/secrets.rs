@@ -4,7 +4,7 @@ use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
 use harness::{ServerCommand, command, equal, until};
 use http::Method;
 
-use crate::support::{BINARY, pleiades, turn};
+use crate::support::{binary, pleiades};
 
 const SECRET: &str = "hunter2";
 /// Nothing listens on port 1, so each use of a secret causes an error message.
@@ -41,7 +41,6 @@ fn assert_private(path: &Path) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn secrets_show_nowhere() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let [config, data] = ["prometheus.yml", "data"].map(|name| dir.path().join(name));
     fs::write(&config, CONFIG).unwrap();
@@ -52,7 +51,7 @@ async fn secrets_show_nowhere() {
         "{checked:?}"
     );
 
-    let mut binary = command(BINARY);
+    let mut binary = command(binary());
     binary.current_dir(&dir);
     let flags = [
         "--log.level=debug",

@@ -9,11 +9,10 @@ use opentelemetry_proto::tonic::collector::metrics::v1::{
 use serde_json::json;
 use tonic::codec::CompressionEncoding;
 
-use crate::support::{now, pleiades, start_all, start_cluster, turn};
+use crate::support::{now, pleiades, start_all, start_cluster};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn two_queriers_agree_on_the_sender_of_a_pair_and_on_the_totals_of_deltas() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("prometheus.yml"), "").unwrap();
     let flags = [
@@ -136,7 +135,6 @@ async fn two_queriers_agree_on_the_sender_of_a_pair_and_on_the_totals_of_deltas(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_standby_keeps_its_backlog_and_each_series_of_a_relay_is_judged_by_itself() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let config = dir.path().join("prometheus.yml");
     fs::write(&config, "").unwrap();

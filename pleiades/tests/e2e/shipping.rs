@@ -6,7 +6,7 @@ use axum::{Router, routing::get};
 use harness::{TIMEOUT, equal, until};
 use tokio::{net::TcpListener, task::JoinSet};
 
-use crate::support::{start_all, start_cluster, turn};
+use crate::support::{start_all, start_cluster};
 
 const PAGE: &str =
     "# TYPE jobs counter\n# HELP jobs Finished jobs.\njobs_total 7 # {trace=\"abc\"} 1\n# EOF\n";
@@ -33,7 +33,6 @@ async fn serve(interval: &str, delay: Duration) -> (JoinSet<std::io::Result<()>>
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_replica_receives_samples_metadata_and_exemplars_and_takes_over() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let (server, config) = serve("5s", Duration::ZERO).await;
     fs::write(dir.path().join("prometheus.yml"), config).unwrap();
@@ -82,7 +81,6 @@ async fn a_replica_receives_samples_metadata_and_exemplars_and_takes_over() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn rules_see_the_scrapes_that_began_before_their_time() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     // Each scrape lasts until its timeout, nine tenths of the interval.
     let (_server, jobs) = serve("700ms", TIMEOUT).await;

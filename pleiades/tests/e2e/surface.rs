@@ -13,7 +13,7 @@ use harness::{Api, until};
 use http::Method;
 use serde_json::Value;
 
-use crate::support::{Pages, now, pleiades, start_cluster, turn};
+use crate::support::{Pages, now, pleiades, start_cluster};
 
 const OF_ALL_ROLES: &str = "/-/healthy /-/ready /metrics";
 const OF_DISCOVERERS: &str = "/ /status";
@@ -209,7 +209,6 @@ async fn describe_commands(dir: &Path, api: &Api, surface: &mut BTreeSet<String>
 
 #[tokio::test(flavor = "multi_thread")]
 async fn released_routes_fields_and_metrics_exist() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
     let config = pages.config(3, "1s") + &CONFIG.replace("PAGES", &pages.address());

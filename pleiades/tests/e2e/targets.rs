@@ -7,11 +7,10 @@ use http::Method;
 use serde_json::json;
 use tokio::net::TcpListener;
 
-use crate::support::{now, start_cluster, turn};
+use crate::support::{now, start_cluster};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn series_continue_and_end_as_in_prometheus() {
-    let _turn = turn().await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let start = (now() * 1000.0) as i64;

@@ -12,7 +12,7 @@ use http::Method;
 use model::Labels;
 use serde_json::json;
 
-use crate::support::{Pages, assert_prints, now, printed, start_all, start_cluster, turn};
+use crate::support::{Pages, assert_prints, now, printed, start_all, start_cluster};
 
 /// The hash of `secret`, which is the password of all users.
 const HASH: &str = "$2b$04$IeYTW95H38sQ55i1fBljqujdBOjynFxZ5sJJ9tzg/UFn2mIvArw52";
@@ -110,7 +110,7 @@ teams:
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_header_chooses_among_the_teams_of_a_login_and_grants_none() {
-    let (_turn, dir) = (turn().await, tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
     let (_server, api) = start(dir.path(), TEAMS, &["--web.enable-admin-api"]).await;
     let [root, shop, bank] = ["root", "shop", "bank"].map(|user| login(&api, user));
     for (caller, wanted) in [
@@ -207,7 +207,7 @@ async fn a_header_chooses_among_the_teams_of_a_login_and_grants_none() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_writer_gets_the_labels_of_its_team_and_stores_nothing_outside_of_it() {
-    let (_turn, dir) = (turn().await, tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
     let flags = [
         "--web.enable-otlp-receiver",
         "--ha.replica-label=replica",
@@ -280,7 +280,7 @@ async fn a_writer_gets_the_labels_of_its_team_and_stores_nothing_outside_of_it()
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_invalid_file_changes_nothing_and_a_dry_run_only_logs() {
-    let (_turn, dir) = (turn().await, tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
     let (server, api) = start(dir.path(), TEAMS, &[]).await;
     let ([root, shop], file) = (
         ["root", "shop"].map(|user| login(&api, user)),
@@ -350,11 +350,7 @@ async fn an_invalid_file_changes_nothing_and_a_dry_run_only_logs() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_team_at_its_limit_keeps_its_series_and_hinders_no_other() {
-    let (_turn, dir, pages) = (
-        turn().await,
-        tempfile::tempdir().unwrap(),
-        Pages::start().await,
-    );
+    let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
     let teams = "admins: [user:root]\nlimits: {series: 40, query_memory: 64KB}\nteams:\n  \
         shop: {labels: {namespace: shop}, read: [user:shop], write: [user:shop]}\n  \
         bank: {labels: {namespace: bank}, write: [user:bank], limits: {series: 0}}";

@@ -6,7 +6,7 @@ use harness::{TIMEOUT, equal, until};
 use proto::v1::{DrainRequest, Role, WatchRequest};
 use tonic::Code;
 
-use crate::support::{pleiades, start_cluster, turn};
+use crate::support::{pleiades, start_cluster};
 
 const SMALL: [&str; 4] = [
     "--discoverers=1",
@@ -17,7 +17,6 @@ const SMALL: [&str; 4] = [
 
 #[tokio::test(flavor = "multi_thread")]
 async fn strangers_are_refused_and_certificates_are_replaced_while_the_cluster_runs() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join("prometheus.yml"), "").unwrap();
     let cluster = start_cluster(dir.path(), &SMALL).await;

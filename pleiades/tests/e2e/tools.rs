@@ -4,7 +4,7 @@ use std::{fs, path::Path, process::Output};
 use harness::{Api, Process, command, equal, until};
 use http::Method;
 
-use crate::support::{BINARY, now, pleiades, start_all, turn};
+use crate::support::{binary, now, pleiades, start_all};
 
 const DAY: i64 = 86_400;
 
@@ -32,7 +32,6 @@ async fn all(dir: &Path, data: &Path) -> (Process, Api) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn imported_samples_are_listed_dumped_queried_and_restored_from_a_snapshot() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let (data, file) = (dir.path().join("data"), dir.path().join("history.om"));
     // Ten series with 200 samples each three days ago, and one sample yesterday.
@@ -157,7 +156,7 @@ async fn imported_samples_are_listed_dumped_queried_and_restored_from_a_snapshot
 
 #[tokio::test]
 async fn the_allocator_has_its_settings() {
-    let mut command = command(BINARY);
+    let mut command = command(binary());
     command
         .arg("version")
         .env("MALLOC_CONF", "confirm_conf:true");

@@ -20,7 +20,7 @@ use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::{Request, Response, Status, transport::Server};
 
-use crate::support::{start_all, start_cluster, turn};
+use crate::support::{start_all, start_cluster};
 
 /// An OTLP collector that stores spans with the names of their services.
 #[derive(Clone, Default)]
@@ -106,7 +106,6 @@ impl Collector {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_query_is_one_trace_through_querier_and_ingester() {
-    let _turn = turn().await;
     let (collector, endpoint) = Collector::start().await;
     let dir = tempfile::tempdir().unwrap();
     // A scrape is traced even if it fails.
@@ -156,7 +155,6 @@ async fn a_query_is_one_trace_through_querier_and_ingester() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_reload_turns_on_traces_and_the_query_log_and_its_failure_is_a_notification() {
-    let _turn = turn().await;
     let ((collector, endpoint), dir) = (Collector::start().await, tempfile::tempdir().unwrap());
     let config = dir.path().join("prometheus.yml");
     fs::write(&config, "").unwrap();

@@ -7,7 +7,7 @@ use http::Method;
 use serde_json::{Value, json};
 
 use crate::{
-    support::{assert_prints, now, printed, start_all, start_cluster, turn},
+    support::{assert_prints, now, printed, start_all, start_cluster},
     teams::{files, login},
 };
 
@@ -35,7 +35,7 @@ async fn usage_of(api: &Api, metric: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn applying_all_suggestions_changes_no_rule_and_no_recorded_query() {
-    let (_turn, dir) = (turn().await, tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
     let target = listener.local_addr().unwrap();
     let page = String::from_iter(
@@ -224,7 +224,7 @@ async fn applying_all_suggestions_changes_no_rule_and_no_recorded_query() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_team_sees_and_cancels_its_own_queries_in_any_querier() {
-    let (_turn, dir) = (turn().await, tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
     // A query with this label waits for a server that never answers.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let source = format!(

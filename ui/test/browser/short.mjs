@@ -1,4 +1,4 @@
-// The browser test of `make test`.
+// The browser test of `make test-all`.
 import test from "node:test";
 import { startShop, withCluster } from "../shop/cluster.mjs";
 import { backtests } from "./backtests.mjs";

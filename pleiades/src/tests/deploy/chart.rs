@@ -9,16 +9,11 @@ use serde_json::Value;
 
 use super::deploy_dir;
 
-/// Returns false if the calling test must be skipped.
-fn has_helm() -> bool {
-    testdata::has_program("helm")
-}
-
 /// Returns the output of `helm template` with `values`, or its error. A warning counts as an error.
 fn template(namespace: &str, values: &Value) -> Result<String, String> {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, values.to_string()).unwrap();
-    let output = Command::new(testdata::program("helm").unwrap())
+    let output = Command::new(testdata::program("helm"))
         .args(["template", "--kube-version=1.34.0", "--namespace"])
         .args([namespace, "release", "--values"])
         .args([file.path(), &deploy_dir().join("chart")])

@@ -4,7 +4,7 @@ use std::{collections::BTreeSet, fs};
 use config::{Bundle, Config};
 use serde_json::Value;
 
-use super::{OVERLAYS, deploy_dir, has_kubectl, named, render, render_overlay};
+use super::{OVERLAYS, deploy_dir, named, render, render_overlay};
 
 #[test]
 fn released_paths_and_values_exist() {
@@ -28,9 +28,6 @@ fn released_paths_and_values_exist() {
 /// Patches name objects, containers and keys. Clients name services and their ports.
 #[test]
 fn released_objects_and_their_keys_exist() {
-    if !has_kubectl() {
-        return;
-    }
     let mut surface = BTreeSet::new();
     for overlay in OVERLAYS {
         for object in render(overlay) {
@@ -88,9 +85,6 @@ fn rules_of(overlay: &str, files: &[(&str, &str)]) -> Vec<String> {
 
 #[test]
 fn overlays_that_replace_or_name_rules_yml_have_its_rules() {
-    if !has_kubectl() {
-        return;
-    }
     let count = |rules: &[String], name: &str| rules.iter().filter(|rule| *rule == name).count();
     let own = "groups: [{name: shop, rules: [{alert: TillDown, expr: up == 0}]}]";
     for overlay in OVERLAYS {
@@ -107,9 +101,6 @@ fn overlays_that_replace_or_name_rules_yml_have_its_rules() {
 
 #[test]
 fn the_operator_component_works_in_any_namespace() {
-    if !has_kubectl() {
-        return;
-    }
     let kustomization = "namespace: monitoring\nresources:\n- deploy/base\ncomponents:\n- deploy/components/operator\n";
     let objects = render_overlay(kustomization, &[]);
     let config = named(&objects, "ConfigMap", "pleiades-config");

@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 use config::{Bundle, Config, Teams};
 use serde_json::Value;
 
-use super::{configuration, has_kubectl, named, render, render_overlay};
+use super::{configuration, named, render, render_overlay};
 
 /// Loads the configuration among `objects` as discoverers do.
 fn load(objects: &[Value]) -> Config {
@@ -19,9 +19,6 @@ fn load(objects: &[Value]) -> Config {
 
 #[test]
 fn the_teams_files_are_valid() {
-    if !has_kubectl() {
-        return;
-    }
     let text = "resources:\n- deploy/overlays/default\ncomponents:\n- deploy/components/teams\n";
     for objects in [render_overlay(text, &[]), render("central")] {
         let file = &named(&objects, "ConfigMap", "pleiades-teams")["data"]["teams.yml"];
@@ -31,9 +28,6 @@ fn the_teams_files_are_valid() {
 
 #[test]
 fn the_edge_has_the_jobs_and_rules_of_the_base() {
-    if !has_kubectl() {
-        return;
-    }
     let (edge, base) = (load(&render("edge")), configuration("base/prometheus.yml"));
     assert_eq!(edge.jobs.len(), base.jobs.len());
     assert_eq!(edge.rule_groups.len(), base.rule_groups.len());
@@ -42,9 +36,6 @@ fn the_edge_has_the_jobs_and_rules_of_the_base() {
 /// The other rules would mix the series of all clusters.
 #[test]
 fn the_central_overlay_has_only_the_rules_about_pleiades() {
-    if !has_kubectl() {
-        return;
-    }
     let groups = load(&render("central")).rule_groups;
     assert_eq!(groups.len(), 1);
     assert!(groups[0].file.ends_with("pleiades.rules.yml"));

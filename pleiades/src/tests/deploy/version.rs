@@ -1,7 +1,7 @@
 //! The manifests, the chart and the docs name the version of this build.
 use std::{collections::BTreeSet, fs};
 
-use super::{VERSION, all_workloads, container, deploy_dir, has_kubectl, render_overlay};
+use super::{VERSION, all_workloads, container, deploy_dir, render_overlay};
 
 #[test]
 fn files_that_are_written_by_hand_name_this_version() {
@@ -22,9 +22,6 @@ fn files_that_are_written_by_hand_name_this_version() {
 
 #[test]
 fn an_overlay_gets_this_version_unless_it_names_its_own_image() {
-    if !has_kubectl() {
-        return;
-    }
     for (setting, expected) in [
         ("newName: own", format!("own:{VERSION}").as_str()),
         ("newName: own, newTag: 0.1.0", "own:0.1.0"),

@@ -7,7 +7,7 @@ use http::Method;
 use serde_json::Value;
 
 use super::{DAY, Site, recovery::start_cluster, status, until_dropped, warning};
-use crate::support::{assert_prints, printed, turn};
+use crate::support::{assert_prints, printed};
 
 const NOON: i64 = DAY / 2;
 const N_DAYS: i64 = 20;
@@ -151,7 +151,7 @@ pub(super) async fn assert_same_answers(site: &Site, wanted: &Api, got: &Api, n_
 
 #[tokio::test(flavor = "multi_thread")]
 async fn answers_from_the_archive_equal_those_from_a_disk() {
-    let (_turn, site) = (turn().await, Site::at(NOON).await);
+    let site = Site::at(NOON).await;
     let (_process, api) = site.archived(&[]).await;
     let (_other, all) = site.on_disk().await;
     assert_same_answers(&site, &all, &api, 120).await;
@@ -228,7 +228,7 @@ async fn answers_from_the_archive_equal_those_from_a_disk() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_divides_days_into_packs_and_answers_like_a_disk() {
-    let (_turn, site) = (turn().await, Site::at(NOON).await);
+    let site = Site::at(NOON).await;
     let cluster = start_cluster(&site, &["--storage.tsdb.retention.time=2d"]).await;
     until("the archive has an owner", async || {
         equal(site.objects("packs").is_empty(), false)
@@ -254,7 +254,7 @@ async fn a_cluster_divides_days_into_packs_and_answers_like_a_disk() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_damaged_or_missing_pack_gives_a_warning_and_is_written_again_if_the_disk_has_its_day() {
-    let (_turn, site) = (turn().await, Site::at(NOON).await);
+    let site = Site::at(NOON).await;
     let (_process, api) = site.archived(&[]).await;
     assert_prints(
         printed(&["archive", "verify", &site.url()]).await,
@@ -318,7 +318,7 @@ async fn a_damaged_or_missing_pack_gives_a_warning_and_is_written_again_if_the_d
 
 #[tokio::test(flavor = "multi_thread")]
 async fn deletions_and_retention_reach_the_archive_and_replaced_packs_go() {
-    let (_turn, site) = (turn().await, Site::at(NOON).await);
+    let site = Site::at(NOON).await;
     let file = site.path("retention.yml");
     fs::write(&file, "default: 10d\nrules:\n- {match: level, keep: 2w}\n").unwrap();
     let (_process, api) = site

@@ -6,7 +6,7 @@ use model::Labels;
 use serde_json::Value;
 
 use super::{DAY, Site, status, warning};
-use crate::support::{BINARY, Pages, assert_prints, printed, turn};
+use crate::support::{Pages, assert_prints, binary, printed};
 
 const HOUR: i64 = 3600;
 
@@ -19,7 +19,7 @@ pub(super) async fn start_cluster(site: &Site, more: &[&str]) -> Cluster {
     flags.extend(["--discoverers=1", "--ingesters=2", "--rulers=0"].map(str::to_owned));
     flags.push("--querier-arg=--web.enable-admin-api".to_owned());
     let flags = Vec::from_iter(flags.iter().map(String::as_str));
-    Cluster::start(site.clock.command(BINARY), site.dir.path(), &flags)
+    Cluster::start(site.clock.command(binary()), site.dir.path(), &flags)
         .await
         .unwrap()
 }
@@ -38,11 +38,7 @@ async fn answers(site: &Site, api: &Api, end: i64) -> anyhow::Result<Vec<Value>>
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_new_cluster_and_a_laptop_answer_like_the_lost_one_up_to_its_last_pack() {
-    let (_turn, site, pages) = (
-        turn().await,
-        Site::at(2 * HOUR - 600).await,
-        Pages::start().await,
-    );
+    let (site, pages) = (Site::at(2 * HOUR - 600).await, Pages::start().await);
     let native = format!(
         "- {{job_name: native, scrape_native_histograms: true, metrics_path: /native, static_configs: [{{targets: ['{}']}}]}}\n",
         pages.address()
@@ -166,11 +162,7 @@ async fn a_new_cluster_and_a_laptop_answer_like_the_lost_one_up_to_its_last_pack
 
 #[tokio::test(flavor = "multi_thread")]
 async fn hours_for_which_a_wrong_clock_has_written_packs_are_packed_again() {
-    let (_turn, site, pages) = (
-        turn().await,
-        Site::at(HOUR + 600).await,
-        Pages::start().await,
-    );
+    let (site, pages) = (Site::at(HOUR + 600).await, Pages::start().await);
     let packed_until = async |api: &Api, time: &str| {
         let has_time = async || {
             let contents = status(api).await?["contents"].clone();

@@ -4,7 +4,7 @@ use std::{fs, path::Path};
 use serde_json::{Map, Value};
 
 use super::{Site, history::rounded};
-use crate::support::{assert_prints, printed, test_each_release, turn, unpack};
+use crate::support::{assert_prints, printed, test_each_release, unpack};
 
 test_each_release!("archive.tar.xz", assert_same_answers, {
     an_archive_of_format_1_gives_the_same_answers: "archive-1",
@@ -13,7 +13,6 @@ test_each_release!("archive.tar.xz", assert_same_answers, {
 
 /// Asserts that the bucket in `fixture` is intact, and that a reader with an empty disk gets the recorded answers from it.
 async fn assert_same_answers(fixture: &Path) {
-    let _turn = turn().await;
     let (site, dir) = (Site::at(0).await, unpack(fixture).await);
     fs::rename(dir.path().join("bucket"), site.path("bucket")).unwrap();
     assert_prints(

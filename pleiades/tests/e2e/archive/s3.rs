@@ -11,7 +11,7 @@ use super::{
     history::{assert_same_answers, import},
     status, until_dropped, warning,
 };
-use crate::support::{BINARY, output, turn};
+use crate::support::{binary, output};
 
 const IDENTITIES: &str = r#"{"identities": [
   {"name": "writer", "credentials": [{"accessKey": "writer", "secretKey": "secret"}], "actions": ["Read", "List", "Write"]},
@@ -27,7 +27,7 @@ async fn seaweed(site: &Site) -> (Process, SocketAddr) {
     let names = ["master", "volume", "filer", "s3"]
         .into_iter()
         .flat_map(|role| [format!("{role}.port"), format!("{role}.port.grpc")]);
-    let mut weed = command(testdata::program("weed").unwrap());
+    let mut weed = command(testdata::program("weed"));
     weed.current_dir(&dir)
         .args([
             "server",
@@ -69,7 +69,7 @@ async fn seaweed(site: &Site) -> (Process, SocketAddr) {
 
 /// Returns the binary with static keys, without which it would ask the metadata address of a cloud.
 fn pleiades(s3: SocketAddr, key: &str) -> Command {
-    let mut command = command(BINARY);
+    let mut command = command(binary());
     command
         .env("AWS_ENDPOINT", format!("http://{s3}"))
         .env("AWS_ALLOW_HTTP", "true")
@@ -82,10 +82,7 @@ fn pleiades(s3: SocketAddr, key: &str) -> Command {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_keeps_its_history_in_s3_and_names_what_is_wrong() {
-    if !testdata::has_program("weed") {
-        return;
-    }
-    let (_turn, mut site) = (turn().await, Site::at(0).await);
+    let mut site = Site::at(0).await;
     // Signatures need the real clock, by which the history must have ended.
     site.midnight -= 2 * DAY;
     let (server, s3) = seaweed(&site).await;
@@ -130,7 +127,7 @@ async fn a_cluster_keeps_its_history_in_s3_and_names_what_is_wrong() {
     import(&api, &site.history()).await;
     until_dropped(&api, site.midnight - 2 * DAY).await;
     let all = harness::ServerCommand::pleiades(
-        command(BINARY),
+        command(binary()),
         &site.path("prometheus.yml"),
         &site.path("all"),
     );

@@ -17,7 +17,7 @@ use serde_json::Value;
 
 use super::{DAY, Site, history::rounded, until_dropped};
 use crate::{
-    support::{BINARY, assert_prints, printed, prometheus, turn},
+    support::{assert_prints, binary, printed, prometheus},
     teams::{files, login, password_of},
 };
 
@@ -299,12 +299,9 @@ async fn answer(site: &Site, api: &Api, path: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_team_gets_the_answers_of_its_own_prometheus_whatever_other_teams_store() {
-    if !testdata::has_program("prometheus") {
-        return;
-    }
     let seed = std::env::var("PROPTEST_RNG_SEED")
         .map_or_else(|_| fastrand::u64(..), |text| text.parse().unwrap());
-    let (_turn, site, mut rng) = (turn().await, Site::at(NOON).await, Rng::with_seed(seed));
+    let (site, mut rng) = (Site::at(NOON).await, Rng::with_seed(seed));
     let of_bank = Arc::new(Mutex::new("pods_total{namespace=\"bank\"} 2\n".to_owned()));
     let page = serve_pages(&site, &of_bank).await;
     site.configure(&page, 0);
@@ -332,7 +329,7 @@ async fn a_team_gets_the_answers_of_its_own_prometheus_whatever_other_teams_stor
     ];
     flags.extend(of_querier.map(|flag| format!("--querier-arg={flag}")));
     let flags = Vec::from_iter(flags.iter().map(String::as_str));
-    let cluster = Cluster::start(site.clock.command(BINARY), site.dir.path(), &flags)
+    let cluster = Cluster::start(site.clock.command(binary()), site.dir.path(), &flags)
         .await
         .unwrap();
     let [root, shop, bank] = ["root", "shop", "bank"].map(|user| login(&cluster.api(), user));

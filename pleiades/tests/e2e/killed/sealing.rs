@@ -18,7 +18,7 @@ use tsdb::{Options, Tsdb};
 
 use super::n_kills;
 use crate::support::{
-    assert_same_samples, now, pleiades_at, problems, start_all, stored_samples, turn, unpack,
+    assert_same_samples, now, pleiades_at, problems, start_all, stored_samples, unpack,
 };
 
 const DAY_SECONDS: i64 = 86_400;
@@ -175,7 +175,6 @@ async fn push_history(api: &Api) -> Vec<String> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_kill_during_sealing_neither_loses_nor_repeats_an_acknowledged_sample() {
-    let _turn = turn().await;
     let dir = tempfile::tempdir().unwrap();
     let (process, api) = start_server(dir.path()).await;
     let samples = push_history(&api).await;
@@ -195,7 +194,6 @@ async fn a_kill_during_sealing_neither_loses_nor_repeats_an_acknowledged_sample(
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_kill_during_the_conversion_of_an_earlier_format_changes_no_sample() {
-    let _turn = turn().await;
     let single = (testdata::own("release/4b9882d/data.tar.gz"), "ingester");
     let clusters = testdata::releases_with("cluster.tar.xz").into_iter();
     let clusters = clusters.map(|release| (release.join("cluster.tar.xz"), "ingester-0"));

@@ -1,15 +1,22 @@
 //! Runs the binary under test, and Debian's Prometheus as a peer.
-use std::{fs, net::SocketAddr, path::Path, process::Output};
+use std::{
+    fs,
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    process::Output,
+};
 
 use harness::{Api, Cluster, Process, ServerCommand, TIMEOUT, command, free_address};
 use tokio::process::Command;
 
-/// The binary under test.
-pub(crate) const BINARY: &str = env!("CARGO_BIN_EXE_pleiades");
+/// Returns the binary under test.
+pub(crate) fn binary() -> PathBuf {
+    testdata::binary("pleiades")
+}
 
 /// Runs `pleiades` with `args` until it exits.
 pub(crate) async fn pleiades(args: &[&str]) -> Output {
-    output(command(BINARY), args).await
+    output(command(binary()), args).await
 }
 
 /// Runs `pleiades` like [`pleiades`], but without root's privilege to ignore file permissions.
@@ -19,7 +26,7 @@ pub(crate) async fn without_privileges(args: &[&str]) -> Output {
     }
     let mut command = command("setpriv");
     command.args(["--bounding-set=-all", "--inh-caps=-all", "--"]);
-    command.arg(BINARY);
+    command.arg(binary());
     output(command, args).await
 }
 
@@ -49,13 +56,13 @@ pub(crate) fn assert_prints((code, output): (i32, String), wanted: i32, part: &s
 
 /// Starts `pleiades all` with the configuration file `config` and its data in `data`. Returns when it is ready.
 pub(crate) async fn start_all(config: &Path, data: &Path, flags: &[&str]) -> (Process, Api) {
-    let server = ServerCommand::pleiades(command(BINARY), config, data);
+    let server = ServerCommand::pleiades(command(binary()), config, data);
     server.flags(flags).start().await.unwrap()
 }
 
 /// Starts a cluster in `dir`, which contains a `prometheus.yml`. Returns when it is ready.
 pub(crate) async fn start_cluster(dir: &Path, flags: &[&str]) -> Cluster {
-    Cluster::start(command(BINARY), dir, flags).await.unwrap()
+    Cluster::start(command(binary()), dir, flags).await.unwrap()
 }
 
 /// Starts Prometheus in `dir` with the configuration `text`. Returns when it is ready.

@@ -5,7 +5,7 @@ use harness::{ShiftedClock, command, run};
 use tempfile::TempDir;
 use tokio::process::Command;
 
-use super::{BINARY, now, pleiades};
+use super::{binary, now, pleiades};
 
 /// Returns a directory with the files of a tar `archive`.
 pub(crate) async fn unpack(archive: &Path) -> TempDir {
@@ -59,5 +59,5 @@ pub(crate) fn assert_same_samples(found: &[String], expected: &[impl AsRef<str>]
 /// Returns a command for `pleiades` whose wall clock starts at `seconds`.
 pub(crate) async fn pleiades_at(seconds: i64, dir: &Path) -> Command {
     let clock = ShiftedClock::new(dir, seconds - now() as i64).await;
-    clock.unwrap().command(BINARY)
+    clock.unwrap().command(binary())
 }

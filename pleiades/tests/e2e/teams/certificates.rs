@@ -3,11 +3,11 @@ use std::fs;
 
 use harness::{ServerCommand, command, equal, until};
 
-use crate::support::{BINARY, assert_prints, printed, turn};
+use crate::support::{assert_prints, binary, printed};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_named_certificate_of_the_authority_reads_its_team() {
-    let (_turn, dir) = (turn().await, tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
     let write = |name: &str, text: &str| {
         fs::write(dir.path().join(name), text).unwrap();
         dir.path().join(name)
@@ -26,7 +26,7 @@ async fn only_a_named_certificate_of_the_authority_reads_its_team() {
         "teams: {shop: {labels: {namespace: shop}, read: [cert:ruler.pleiades]}}",
     );
     let (config, data) = (write("prometheus.yml", ""), dir.path().join("data"));
-    let server = ServerCommand::pleiades(command(BINARY), &config, &data).flags([
+    let server = ServerCommand::pleiades(command(binary()), &config, &data).flags([
         format!("--web.config.file={}", web.display()),
         format!("--teams.file={}", teams.display()),
     ]);

@@ -5,7 +5,7 @@ use harness::{ServerCommand, Wait, command, equal};
 use http::Method;
 
 use super::push;
-use crate::support::{BINARY, start_all};
+use crate::support::{binary, start_all};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nobody_reads_before_the_first_teams_file_is_in_force() {
@@ -18,7 +18,7 @@ async fn nobody_reads_before_the_first_teams_file_is_in_force() {
     assert_eq!(push(&api, &["m{namespace='bank'}"]).await.0, 204);
     server.stop().await.unwrap();
 
-    let server = ServerCommand::pleiades(command(BINARY), &config, &data);
+    let server = ServerCommand::pleiades(command(binary()), &config, &data);
     let flag = format!("--teams.file={}", teams.display());
     let (_server, api) = server.flags([flag]).spawn().unwrap();
     let query = "/api/v1/query?query=m";

@@ -10,7 +10,7 @@ use super::{
     oidc::{Key, RSA_KEY},
     push, seen, start, with_token,
 };
-use crate::support::{now, turn};
+use crate::support::now;
 
 /// Starts etcd and the API server in `dir`, and returns the URL of the latter. Its administrator has the token `admin`.
 fn start_api_server(dir: &Path) -> ([Process; 2], String) {
@@ -35,7 +35,7 @@ fn start_api_server(dir: &Path) -> ([Process; 2], String) {
     fs::copy(RSA_KEY, dir.join("accounts.key")).unwrap();
     let processes = commands.map(|line| {
         let (name, args) = line.split_once(' ').unwrap();
-        let mut command = command(testdata::program(name).unwrap());
+        let mut command = command(testdata::program(name));
         command.current_dir(dir).args(args.split_whitespace());
         Process::start(&mut command, &dir.join(name).with_extension("log")).unwrap()
     });
@@ -44,16 +44,10 @@ fn start_api_server(dir: &Path) -> ([Process; 2], String) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_role_binding_grants_a_namespace_and_its_removal_ends_that_within_a_minute() {
-    if !["kube-apiserver", "etcd", "kubectl"]
-        .into_iter()
-        .all(testdata::has_program)
-    {
-        return;
-    }
-    let (_turn, dir) = (turn().await, tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
     let (processes, url) = start_api_server(dir.path());
     let kubectl = async |args: &str| {
-        let mut kubectl = command(testdata::program("kubectl").unwrap());
+        let mut kubectl = command(testdata::program("kubectl"));
         let flags = [
             "--token=admin",
             "--cache-dir=cache",

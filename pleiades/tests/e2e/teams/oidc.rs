@@ -16,7 +16,7 @@ use rustls::pki_types::{PrivateKeyDer, pem::PemObject as _};
 use serde_json::{Value, json};
 
 use super::{login, seen, start, with_token};
-use crate::support::{now, turn};
+use crate::support::now;
 
 pub(super) const RSA_KEY: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
@@ -109,7 +109,7 @@ async fn start_issuer(keys: &Published) -> String {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn only_a_current_token_of_the_issuer_counts_also_while_that_is_down() {
-    let (_turn, dir) = (turn().await, tempfile::tempdir().unwrap());
+    let dir = tempfile::tempdir().unwrap();
     let (rsa, elliptic, later) = (Key::rsa(), Key::elliptic(), Key::elliptic());
     let keys =
         [(&Key::None(""), "0"), (&rsa, "1"), (&elliptic, "2")].map(|(key, id)| key.published(id));

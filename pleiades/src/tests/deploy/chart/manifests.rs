@@ -3,8 +3,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 
-use super::{has_helm, leaves, parse, render, with};
-use crate::tests::deploy::{has_kubectl, render_overlay};
+use super::{leaves, parse, render, with};
+use crate::tests::deploy::render_overlay;
 
 fn remove(object: &mut Value, parent: &str, key: &str) {
     let Some(map) = object.pointer_mut(parent).and_then(Value::as_object_mut) else {
@@ -104,16 +104,11 @@ fn assert_same(values: &Value, kustomization: &str) {
 
 #[test]
 fn the_defaults_equal_the_complete_overlay() {
-    if has_helm() && has_kubectl() {
-        assert_same(&json!({}), "resources:\n- deploy/overlays/complete\n");
-    }
+    assert_same(&json!({}), "resources:\n- deploy/overlays/complete\n");
 }
 
 #[test]
 fn each_switch_equals_a_component() {
-    if !has_helm() || !has_kubectl() {
-        return;
-    }
     let alertmanagers =
         json!([{"namespace": "monitoring", "name": "alertmanager-main", "port": "web"}]);
     let archive = json!({"url": "s3://YOUR_BUCKET/pleiades", "existingSecret": "pleiades-archive"});

@@ -5,7 +5,7 @@ use clap::Parser as _;
 use config::{Bundle, Config};
 use serde_json::{Value, json};
 
-use super::{has_helm, leaves, parse, render, render_in, with};
+use super::{leaves, parse, render, render_in, with};
 use crate::{
     Cli,
     tests::deploy::{all_workloads, container, deploy_dir, named},
@@ -44,9 +44,6 @@ fn load(files: &Value) -> Config {
 
 #[test]
 fn command_lines_and_files_are_valid_with_all_values() {
-    if !has_helm() {
-        return;
-    }
     let values = examples(&["archive.readOnly", "config", "import.namespace"]);
     let objects = render(&values);
     let mut commands = BTreeSet::new();
@@ -87,9 +84,6 @@ fn command_lines_and_files_are_valid_with_all_values() {
 
 #[test]
 fn a_selector_selects_all_by_default_and_none_if_it_is_false() {
-    if !has_helm() {
-        return;
-    }
     let objects = render(&json!({"operator": {"enabled": true, "ruleSelector": false}}));
     let object = &named(&objects, "ConfigMap", "pleiades-operator")["data"]["prometheus.yaml"];
     let settings = operator::Settings::parse(object.as_str().unwrap()).unwrap();
@@ -99,9 +93,6 @@ fn a_selector_selects_all_by_default_and_none_if_it_is_false() {
 
 #[test]
 fn values_of_a_workload_apply_after_those_for_all_pods() {
-    if !has_helm() {
-        return;
-    }
     let (all, own) = (json!([{"key": "all"}]), json!([{"key": "own"}]));
     let objects = render(&json!({
         "tolerations": all,
@@ -140,9 +131,6 @@ fn values_of_a_workload_apply_after_those_for_all_pods() {
 
 #[test]
 fn the_retention_of_the_archive_is_valid_and_restarts_no_pod() {
-    if !has_helm() {
-        return;
-    }
     let values = json!({"archive": {"url": "s3://a/b: #c"}});
     let rules = json!([{"match": r#"{job=~"a: #b|\\d{2}'"}"#, "keep": "90d"}]);
     let retention = json!({"default": "2y", "rules": rules});
@@ -159,9 +147,6 @@ fn the_retention_of_the_archive_is_valid_and_restarts_no_pod() {
 
 #[test]
 fn with_teams_grafana_does_not_get_the_login_of_pleiades() {
-    if !has_helm() {
-        return;
-    }
     let users = json!({"own": format!("$2y$10${:053}", 0)});
     let web = json!({"basicAuthSecret": "own-login", "basicAuthUsers": users});
     let has_login = |teams: Value| {
@@ -176,9 +161,6 @@ fn with_teams_grafana_does_not_get_the_login_of_pleiades() {
 
 #[test]
 fn the_replication_factor_restarts_no_pod() {
-    if !has_helm() {
-        return;
-    }
     let pods = |values| {
         let objects = render(&values);
         Vec::from_iter(all_workloads(&objects).map(|w| w["spec"]["template"].clone()))
@@ -188,9 +170,6 @@ fn the_replication_factor_restarts_no_pod() {
 
 #[test]
 fn releases_share_no_objects_no_host_port_and_no_exporters() {
-    if !has_helm() {
-        return;
-    }
     let (mut names, mut ports) = (BTreeSet::new(), BTreeSet::new());
     for (namespace, name) in [("pleiades", ""), ("b", ""), ("c", "x"), ("c", "y")] {
         let values = json!({"fullnameOverride": name, "operator": {"enabled": true}});
@@ -231,9 +210,6 @@ fn releases_share_no_objects_no_host_port_and_no_exporters() {
 
 #[test]
 fn the_values_in_the_guide_give_valid_configurations() {
-    if !has_helm() {
-        return;
-    }
     let page = fs::read_to_string(deploy_dir().join("../docs/getting-started/helm.md")).unwrap();
     let page = page.replace('…', &"a".repeat(53));
     let examples = Vec::from_iter(page.split("```yaml\n").skip(1));

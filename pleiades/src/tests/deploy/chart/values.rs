@@ -3,14 +3,11 @@ use std::fs;
 
 use serde_json::{Value, json};
 
-use super::{has_helm, leaves, parse, render, template, with};
+use super::{leaves, parse, render, template, with};
 use crate::tests::deploy::{container, deploy_dir, named};
 
 #[test]
 fn every_value_changes_what_is_rendered() {
-    if !has_helm() {
-        return;
-    }
     let leaves = leaves();
     // Some values need a switch, and a few are overridden by one.
     let bases = [
@@ -69,9 +66,6 @@ fn the_readme_names_every_value() {
 
 #[test]
 fn wrong_values_are_refused_by_name() {
-    if !has_helm() {
-        return;
-    }
     let import = json!({"enabled": true, "source": "a", "namespace": "other"});
     let cases = json!([
         [{"ingester": 7}, "ingester"],
@@ -144,9 +138,6 @@ fn wrong_values_are_refused_by_name() {
 
 #[test]
 fn released_values_keep_their_form_and_meaning() {
-    if !has_helm() {
-        return;
-    }
     let (config, rules) = ("# Mine.\nglobal: {}\n", "# {{ $labels.pod }}\ngroups: []");
     let objects = render(&json!({
         "image": "registry.example.com:5000/own:1", "ingesters": 1, "replicationFactor": 1, "cpu": 2, "memory": "1Gi",
@@ -180,9 +171,6 @@ fn released_values_keep_their_form_and_meaning() {
 
 #[test]
 fn numbers_are_rendered_as_whole_numbers() {
-    if !has_helm() {
-        return;
-    }
     let objects = render(&json!({
         "image": {"tag": 20_261_230},
         "querier": {"extraArgs": {"query.max-samples": 50_000_000}},
