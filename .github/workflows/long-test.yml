@@ -12,6 +12,10 @@ permissions:
 
 jobs:
   long-test:
+    strategy:
+      fail-fast: false
+      matrix:
+        steps: [unoptimized, properties model stops sim mutations fuzz twin chaos]
     runs-on: ubuntu-24.04
     timeout-minutes: 330
     container:
@@ -22,8 +26,8 @@ jobs:
       SEED: ${{ inputs.seed }}
     steps:
       - uses: actions/checkout@v5
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: make long-test SCALE=10
+      - uses: ./.github/actions/tools
+      - run: make long-test SCALE=10 STEPS='${{ matrix.steps }}'
       - if: failure()
         uses: actions/upload-artifact@v4
         with:

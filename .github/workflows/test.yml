@@ -1,4 +1,4 @@
-# Runs the lints and all tests. GitHub sets CI, so a test that would be skipped fails.
+# Runs the lints and the three parts of `make test-all` side by side.
 name: test
 on:
   pull_request:
@@ -9,6 +9,10 @@ permissions:
 
 jobs:
   test:
+    strategy:
+      fail-fast: false
+      matrix:
+        target: [verify, test, test-slow, test-scripts]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:
@@ -17,13 +21,5 @@ jobs:
       options: --init --privileged
     steps:
       - uses: actions/checkout@v5
-      - uses: azure/setup-kubectl@v4
-        with:
-          version: v1.34.3
-      - uses: azure/setup-helm@v4
-        with:
-          version: v4.2.0
-      - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
-      - run: rustup component add clippy rustfmt
-      - run: make verify
-      - run: make test
+      - uses: ./.github/actions/tools
+      - run: make ${{ matrix.target }}
