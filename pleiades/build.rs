@@ -11,12 +11,14 @@ fn main() {
     if env::var_os("PLEIADES_COMMIT").is_some() || !is_release || !Path::new("../.git").exists() {
         return;
     }
+    // A repository without commits has no log, and cargo takes a missing file for a changed one in every build.
+    let Some(commit) = rev_parse(["--short=8", "HEAD"]) else {
+        return;
+    };
+    println!("cargo::rustc-env=PLEIADES_COMMIT={commit}");
     // Every commit and checkout appends to this log.
     if let Some(log) = rev_parse(["--git-path", "logs/HEAD"]) {
         println!("cargo::rerun-if-changed={log}");
-    }
-    if let Some(commit) = rev_parse(["--short=8", "HEAD"]) {
-        println!("cargo::rustc-env=PLEIADES_COMMIT={commit}");
     }
 }
 
