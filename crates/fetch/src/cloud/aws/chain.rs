@@ -1,9 +1,14 @@
 //! Where the credentials of AWS come from.
+use std::time::Duration;
+
 use reqsign_aws_v4::{
     AssumeRoleWithWebIdentityCredentialProvider, Credential, DefaultCredentialProvider,
     ECSCredentialProvider, IMDSv2CredentialProvider, ProcessCredentialProvider,
 };
-use reqsign_core::{Context, Error, ProvideCredential, ProvideCredentialDyn};
+use reqsign_core::{Context, Error, ProvideCredential, ProvideCredentialDyn, time::Timestamp};
+
+/// The lifetime of keys from a file, which an agent may replace. `reqsign` reads them again two minutes before its end.
+const KEYS_LIFETIME: Duration = Duration::from_secs(120 + 15);
 
 /// The sources in the order in which they are asked. A source that is configured and fails ends the search, as in the SDKs: otherwise a pod
 /// would silently act with the role of its node.
@@ -38,8 +43,14 @@ impl ProvideCredential for CredentialChain {
     type Credential = Credential;
 
     async fn provide_credential(&self, context: &Context) -> Result<Option<Credential>, Error> {
-        for source in &self.0 {
-            if let Some(credential) = source.provide_credential_dyn(context).await? {
+        for (index, source) in self.0.iter().enumerate() {
+            if let Some(mut credential) = source.provide_credential_dyn(context).await? {
+                // The first source reads the files.
+                if index == 0 {
+                    credential
+                        .expires_in
+                        .get_or_insert(Timestamp::now() + KEYS_LIFETIME);
+                }
                 return Ok(Some(credential));
             }
         }
