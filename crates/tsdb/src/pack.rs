@@ -7,6 +7,7 @@
 //!
 //! [`Tsdb::pack`](crate::Tsdb::pack) writes one. [`PackRead`] reads from several without any IO: it names the ranges that it lacks.
 //! `docs/internals/packs.md` has the format.
+mod compare;
 mod copy;
 mod directory;
 mod gathered;
@@ -22,7 +23,11 @@ use std::ops::{Range, RangeInclusive};
 use model::{Shard, TimeRange};
 
 pub(crate) use self::writer::Packer;
-pub use self::{directory::Directory, read::PackRead};
+pub use self::{
+    compare::{Digests, LackingRow, Tolerance},
+    directory::Directory,
+    read::PackRead,
+};
 use crate::codec::DecodeError;
 
 /// The version of the format that this release writes.

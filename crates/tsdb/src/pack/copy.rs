@@ -41,7 +41,7 @@ impl PackRead {
     }
 
     /// Divides the range into parts of equal length, in which the group `key` has about [`SLICE_SAMPLES`].
-    fn pieces(&self, key: GroupKey) -> Result<Vec<TimeRange>, Obstacles> {
+    pub(super) fn pieces(&self, key: GroupKey) -> Result<Vec<TimeRange>, Obstacles> {
         let (mut n_samples, mut all) = (0, None::<TimeRange>);
         for (index, parts, selected) in self.searched() {
             if let Some(group) = selected.group(parts, key) {

@@ -18,12 +18,12 @@ const MAX_EDGES: usize = 1 << 12;
 /// Packs may overlap, and are then merged like replicas. The caller should include those that have the slots just around the range.
 #[derive(Debug)]
 pub struct PackRead {
-    wanted: Wanted,
+    pub(super) wanted: Wanted,
     pub(super) range: TimeRange,
     windows: Option<Windows>,
     packs: Vec<(Parts, Option<Selected>)>,
     /// For each pack, the deletions that it lacks.
-    deletions: Vec<Vec<Deletion>>,
+    pub(super) deletions: Vec<Vec<Deletion>>,
 }
 
 /// The series of a read.
@@ -33,6 +33,8 @@ pub(super) struct Wanted {
     /// Sorted. `None` stands for all.
     shards: Option<Vec<Shard>>,
     pub(super) with_samples: bool,
+    /// Without labels, a read selects no series, and finds only the heads of all blocks.
+    pub(super) with_labels: bool,
 }
 
 impl Wanted {
@@ -59,6 +61,7 @@ impl PackRead {
                 matchers: matchers.to_vec(),
                 shards: None,
                 with_samples: true,
+                with_labels: true,
             },
             range,
             windows,

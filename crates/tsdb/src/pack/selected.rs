@@ -101,13 +101,14 @@ impl Selected {
                     .groups
                     .get(group as usize)
                     .ok_or(damaged("a chunk of an unknown group"))?;
-                let series = if wanted.has_group(*key) {
+                let series = if wanted.with_labels && wanted.has_group(*key) {
                     let all = IndexEntry::series(series)?.into_iter();
                     Vec::from_iter(all.map(|labels| wanted.has_series(&labels).then_some(labels)))
                 } else {
                     Vec::new()
                 };
-                if series.iter().any(Option::is_some) {
+                let names_head = !wanted.with_labels && key.is_pushed() && wanted.has_group(*key);
+                if names_head || series.iter().any(Option::is_some) {
                     self.groups.entry(*key).or_default().push(Chunk {
                         metric,
                         number,

@@ -430,3 +430,5 @@ fn the_rows_of_a_pack_make_the_same_pack_again() {
     assert!(n_slices > 2 * old.len(), "{n_slices}");
     assert_eq!(lines(&new, TimeRange::ALL), lines(&old, TimeRange::ALL));
 }
+
+mod compare;

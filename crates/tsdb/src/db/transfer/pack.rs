@@ -16,6 +16,7 @@ use crate::{
     },
     error::TsdbError,
     pack::{Directory, Packer, Scope},
+    pushed::digest,
     table::Column,
 };
 
@@ -121,6 +122,9 @@ fn pack_block(
             packer.add_chunk(place, &mut builder, &series, &columns)?;
             series.clear();
             columns.clear();
+        }
+        if group.is_pushed() {
+            builder.add_to_digest(digest::of_column(labels, &rows, &column));
         }
         series.push(labels.clone());
         columns.push(column);
