@@ -464,6 +464,17 @@ tests:
           - exp_labels: {namespace: pleiades, severity: warning}
             exp_annotations: {summary: "2 days on the disks of Pleiades wait for their packs in the archive"}
       - {alertname: PleiadesArchiveDaysPending, eval_time: 6h20m}
+  - name: PleiadesArchiveRemovalAhead
+    input_series:
+      - {series: 'pleiades_ingester_archive_removal_timestamp_seconds{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 0x9 259800x19 0x9}
+    alert_rule_test:
+      - {alertname: PleiadesArchiveRemovalAhead, eval_time: 9m}
+      - alertname: PleiadesArchiveRemovalAhead
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {namespace: pleiades, severity: warning}
+            exp_annotations: {summary: "A changed retention file removes samples from the archive of Pleiades in 2d 23h 50m 0s"}
+      - {alertname: PleiadesArchiveRemovalAhead, eval_time: 35m}
   - name: no alert without an archive
     input_series:
       - {series: 'up{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 1x420}

@@ -197,6 +197,13 @@ impl cluster_server::Cluster for Service {
         Ok(Response::new(v1::DeleteResponse { number }))
     }
 
+    async fn repeat_deletion(&self, request: Request<v1::Deletion>) -> Reply<v1::DeleteResponse> {
+        cluster::check_role(&request, v1::Role::Ingester)?;
+        self.check_leader()?;
+        let number = self.commit_again(request.get_ref().try_into()?).await?;
+        Ok(Response::new(v1::DeleteResponse { number }))
+    }
+
     async fn watch(&self, request: Request<v1::WatchRequest>) -> Reply<Self::WatchStream> {
         let role = request.get_ref().role();
         cluster::check_role(&request, role)?;

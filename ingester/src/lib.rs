@@ -157,8 +157,10 @@ pub fn run(
             forwarding: Arc::clone(&forwarding),
             metrics: repair_metrics,
         });
-        let archive =
-            archive.map(|(settings, metrics)| Archive::new(settings, &node, &storage, metrics));
+        let is_only_disk = settings.is_only_ingester && saved.cluster.is_none();
+        let archive = archive.map(|(settings, metrics)| {
+            Archive::new(settings, &node, &storage, metrics, is_only_disk)
+        });
         let serving = Arc::new(Serving {
             replica: Arc::clone(&replica),
             archive: archive.clone(),
@@ -200,7 +202,9 @@ pub fn run(
             previous,
         );
         storage::start(&mut tasks, &storage, disk_versions);
-        archive.iter().for_each(|archive| archive.start(&mut tasks));
+        archive
+            .iter()
+            .for_each(|archive| archive.start(&mut tasks, membership.discoverers()));
         tasks.spawn_until_stopped("shipping", ship::run(shipping));
         tasks.spawn("remote write", |stop| forwarding.run(replica, stop));
         tasks.spawn_until_stopped("load", refresh);

@@ -18,7 +18,7 @@ use std::{
 };
 
 use cluster::Cluster;
-use coverage::{Archived, Beginning, Tick, Tracker};
+use coverage::{Beginning, Tick, Tracker};
 use model::{Exemplar, GroupKey, Labels, Millis, Timestamp};
 use parking_lot::{Mutex, MutexGuard};
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge, histogram::Histogram};
@@ -37,7 +37,7 @@ use self::{
 pub(crate) use self::{
     disk::is_disk_error,
     maintenance::{start, ticks},
-    retention::configure_retention,
+    retention::{configure_retention, utc},
 };
 use crate::{error::Error, metrics::Registrar, settings::Settings};
 
@@ -57,8 +57,7 @@ pub(crate) struct Storage {
     sync_interval: Duration,
     components: Components,
     coverage: Mutex<Tracker>,
-    /// Where the archive begins, and before which time only it has the samples. `None` without an archive. [`Self::archived`] adds the pending days.
-    border: Mutex<Option<Archived>>,
+    archive: border::ArchiveState,
     /// Keeps an older coverage from being written after a newer one.
     saving_coverage: tokio::sync::Mutex<()>,
     /// True while rows cannot be stored.
@@ -189,8 +188,8 @@ impl Storage {
             .map(Cluster::lifetimes_in)
             .unwrap_or_default();
         saved.delay_targets(components.clock.now());
-        let border = (settings.archive.as_ref())
-            .map(|one| border::initial(one, coverage.beginning.archived));
+        let archive =
+            border::ArchiveState::new(settings.archive.as_ref(), &saved, components.clock.now());
         let tracker = Tracker::new(
             coverage,
             saved.checkpoint,
@@ -213,7 +212,7 @@ impl Storage {
             sync_interval: settings.storage.sync_interval.to_std(),
             components,
             coverage: Mutex::new(tracker),
-            border: Mutex::new(border),
+            archive,
             saving_coverage: tokio::sync::Mutex::default(),
             appends_fail: AtomicBool::new(false),
         };
@@ -226,9 +225,11 @@ impl Storage {
         self.sync_interval.is_zero()
     }
 
-    /// Returns the age of the oldest samples that are kept now; `None` if there is no limit.
+    /// Returns the age of the oldest samples that are kept now; `None` if there is no limit. The cluster forgets older deletions.
     pub(crate) fn kept_for(&self) -> Option<Millis> {
-        let first = self.first_kept()?;
+        let first = self
+            .first_kept()
+            .filter(|_| !self.archive_may_lack_deletions())?;
         Some(
             self.db
                 .retention()
@@ -284,7 +285,8 @@ impl Storage {
         watermark: impl FnOnce(Timestamp) -> Timestamp,
     ) -> bool {
         let _saving = self.saving_coverage.lock().await;
-        self.record_beginning();
+        // This records the beginning, too.
+        self.remember(|_| ()).await;
         let now = self.components.clock.now();
         self.db.set_clock(now);
         let watermark = watermark(now);
@@ -306,6 +308,7 @@ impl Storage {
 
     /// Records in the coverage where the samples begin.
     fn record_beginning(&self) {
+        self.record_dropped();
         // Under the lock, so that an older beginning never follows a newer one.
         let mut coverage = self.coverage();
         let beginning = Beginning {

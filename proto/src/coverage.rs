@@ -52,6 +52,7 @@ impl From<Archived> for v1::Archived {
         Self {
             first_millis: archived.first.as_millis(),
             until_millis: archived.until.as_millis(),
+            foreign: archived.foreign.map(Into::into),
             early_pending: archived.early_pending.map(Into::into),
             pending_since_millis: archived.pending_since.as_millis(),
             n_partitions: archived.n_partitions,
@@ -66,6 +67,7 @@ impl From<v1::Archived> for Archived {
         Self {
             first: Timestamp::from_millis(message.first_millis),
             until: Timestamp::from_millis(message.until_millis),
+            foreign: (message.foreign).map(|range| range.try_into().unwrap_or(TimeRange::ALL)),
             early_pending: (message.early_pending)
                 .map(|range| range.try_into().unwrap_or(TimeRange::ALL)),
             pending_since: Timestamp::from_millis(message.pending_since_millis),
@@ -113,6 +115,7 @@ mod tests {
                 first_day: Some(Timestamp::from_millis(-1)),
                 dropped_until: Timestamp::from_millis(2),
                 archived: Some(Archived {
+                    foreign: Some(TimeRange::at(Timestamp::from_millis(9))),
                     first: Timestamp::MIN,
                     until: Timestamp::from_millis(3),
                     early_pending: Some(TimeRange::at(Timestamp::from_millis(1))),

@@ -19,6 +19,8 @@ pub(crate) enum Outcome {
     Success,
     /// A result that lacks data, with a warning.
     Partial,
+    /// The same, if that data is lost for good, so that there is nothing to repair.
+    Lost,
     /// The query is invalid.
     Invalid,
     /// The evaluation failed.

@@ -104,6 +104,8 @@ pub(crate) struct Answer {
     pub(crate) complete_series: Option<Vec<Labels>>,
     /// Whether no data is missing.
     is_complete: bool,
+    /// Whether a later answer may have data that this one lacks.
+    awaits_data: bool,
     /// The state of the data that was read, if the result is worth caching.
     sources: Option<DataState>,
 }
@@ -326,7 +328,8 @@ impl Engine {
         }
         record.outcome = match &answer {
             Ok(answer) if answer.is_complete => Outcome::Success,
-            Ok(_) => Outcome::Partial,
+            Ok(answer) if answer.awaits_data => Outcome::Partial,
+            Ok(_) => Outcome::Lost,
             Err(QueryError::Parse(_)) => Outcome::Invalid,
             Err(QueryError::Eval(EvalError::Canceled)) => Outcome::Canceled,
             Err(QueryError::Eval(_)) => Outcome::Execution,

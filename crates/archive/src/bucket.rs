@@ -2,17 +2,25 @@
 mod credentials;
 mod http;
 
-use std::{fmt, io, ops::Range, path::PathBuf, sync::Arc, time::Duration};
+use std::{
+    fmt,
+    fs::File,
+    io::{self, Read as _},
+    ops::Range,
+    path::PathBuf,
+    sync::Arc,
+    time::Duration,
+};
 
 use bytes::Bytes;
-use futures::{Stream, TryStreamExt as _};
+use futures::{Stream, TryFutureExt as _, TryStreamExt as _};
 use model::Timestamp;
 use object_store::{
-    GetOptions, MultipartUpload, ObjectStore, ObjectStoreExt as _, RetryConfig,
+    BackoffConfig, GetOptions, MultipartUpload, ObjectStore, ObjectStoreExt as _, RetryConfig,
     local::LocalFileSystem, path::Path,
 };
-use runtime::Components;
-use tokio::{io::AsyncReadExt as _, time::timeout};
+use runtime::{Components, Offload};
+use tokio::time::{sleep, timeout};
 
 use self::http::Http;
 use crate::Error;
@@ -21,6 +29,8 @@ use crate::Error;
 const SILENCE: Duration = Duration::from_secs(60);
 /// The size of the parts of an upload.
 const PART_BYTES: u64 = 16 << 20;
+/// How long a listing pauses after a failed page, before it goes on from there.
+const LISTING_PAUSE: Duration = Duration::from_secs(10);
 
 /// What the credentials are asked for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -32,8 +42,9 @@ pub enum Access {
 }
 
 /// The objects below a prefix.
+#[derive(Clone)]
 pub struct Bucket {
-    store: Box<dyn ObjectStore>,
+    store: Arc<dyn ObjectStore>,
     prefix: String,
     /// Set for a directory.
     directory: Option<PathBuf>,
@@ -77,24 +88,32 @@ impl Bucket {
         )));
         let retry = RetryConfig {
             retry_timeout: patience,
-            ..RetryConfig::default()
+            max_retries: usize::MAX,
+            backoff: BackoffConfig {
+                max_backoff: patience / 3,
+                ..BackoffConfig::default()
+            },
         };
+        http::warn_of_ignored_variables();
         let store = match scheme {
             "s3" => (credentials::s3().await.with_bucket_name(name))
+                // Objects are deleted one by one anyway, and some servers lack DeleteObjects.
+                .with_disable_bulk_delete(true)
                 .with_http_connector(http)
                 .with_retry(retry)
                 .build()
-                .map(|store| Box::new(store) as Box<dyn ObjectStore>),
+                .map(|store| Arc::new(store) as Arc<dyn ObjectStore>),
             "gs" => (credentials::google(access).with_bucket_name(name))
+                .with_disable_bulk_delete(true)
                 .with_http_connector(http)
                 .with_retry(retry)
                 .build()
-                .map(|store| Box::new(store) as _),
+                .map(|store| Arc::new(store) as _),
             "az" => (credentials::azure().with_container_name(name))
                 .with_http_connector(http)
                 .with_retry(retry)
                 .build()
-                .map(|store| Box::new(store) as _),
+                .map(|store| Arc::new(store) as _),
             _ => return Err(invalid(&EXAMPLES)),
         };
         Ok(Self {
@@ -102,6 +121,15 @@ impl Bucket {
             prefix: prefix.to_owned(),
             directory: None,
         })
+    }
+
+    /// Returns the objects below `prefix` in a `store` that no URL can name.
+    pub fn in_store(store: Arc<dyn ObjectStore>, prefix: &str) -> Self {
+        Self {
+            store,
+            prefix: prefix.to_owned(),
+            directory: None,
+        }
     }
 
     /// The directory is never created, since its absence often means that a volume is not mounted.
@@ -115,7 +143,7 @@ impl Bucket {
         }
         let store = LocalFileSystem::new_with_prefix(path).map_err(|error| error.to_string())?;
         Ok(Self {
-            store: Box::new(store.with_fsync(true)),
+            store: Arc::new(store.with_fsync(true)),
             prefix: String::new(),
             directory: Some(path.into()),
         })
@@ -161,16 +189,27 @@ impl Bucket {
             })?;
         }
         let (path, mut all) = (self.path(folder)?, Vec::new());
-        let mut objects = self.store.list(Some(&path));
-        while let Some(object) = next(&mut objects, "list", &format!("{folder}/")).await? {
+        let (mut objects, mut last) = (self.store.list(Some(&path)), None);
+        loop {
+            let object = match next(&mut objects, "list", &format!("{folder}/")).await {
+                Ok(Some(object)) => object,
+                Ok(None) => return Ok(all),
+                // A throttled listing would never end if it began again. Directories are not listed in order.
+                Err(error) => {
+                    let offset = last.take().filter(|_| !self.is_local()).ok_or(error)?;
+                    sleep(LISTING_PAUSE).await;
+                    objects = self.store.list_with_offset(Some(&path), &offset);
+                    continue;
+                }
+            };
             let name = object.location.as_ref().get(path.as_ref().len() + 1..);
             all.push(Object {
                 name: name.unwrap_or_default().to_owned(),
                 n_bytes: object.size,
                 written: Timestamp::from_millis(object.last_modified.timestamp_millis()),
             });
+            last = Some(object.location);
         }
-        Ok(all)
     }
 
     /// Passes the bytes of an object, or of a `range` of it, to `take`.
@@ -218,15 +257,20 @@ impl Bucket {
     }
 
     /// Stores the file at `source`, a part at a time.
-    pub(crate) async fn upload(&self, name: &str, source: &std::path::Path) -> Result<(), Error> {
+    pub(crate) async fn upload(
+        &self,
+        name: &str,
+        source: &std::path::Path,
+        offload: Offload,
+    ) -> Result<(), Error> {
         let unreadable =
             |error: io::Error| Error::of_file(&format!("read {}", source.display()), &error);
         let failed = |error: object_store::Error| Error::of_store("write", name, &error);
-        let mut file = tokio::fs::File::open(source).await.map_err(unreadable)?;
-        let mut next_part = async || {
-            let mut part = Vec::new();
-            let read = (&mut file).take(PART_BYTES).read_to_end(&mut part).await;
-            read.map(|_| part).map_err(unreadable)
+        let file = Arc::new(File::open(source).map_err(unreadable)?);
+        let next_part = || {
+            let (file, mut part) = (Arc::clone(&file), Vec::new());
+            let read = move || file.take(PART_BYTES).read_to_end(&mut part).map(|_| part);
+            offload.run(read).map_err(unreadable)
         };
         let mut part = next_part().await?;
         if (part.len() as u64) < PART_BYTES {

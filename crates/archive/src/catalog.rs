@@ -8,65 +8,32 @@ use std::{
 };
 
 use coverage::{ShardSet, ShardTimes};
-use model::{Deletion, Millis, TimeRange, Timestamp};
+use model::{Millis, TimeRange, Timestamp};
 
 pub use self::summary::{Removal, Summary};
 use crate::{
-    DAY, DeletionId, Expiry, HOUR, PackName, Partition, Policy, Receipt, Span, day_of, day_start,
+    Condition, DAY, DeletionHash, Error, Expiry, HOUR, NamedDeletion, Owner, Pack, PackName,
+    Partition, Policy, Span, day_of, day_start,
+    pack::{covers, find_replaced},
 };
 
 /// For how long a policy stays in force beside the next one.
 const POLICY_DELAY: Millis = Millis::from_seconds(3 * 86_400);
-
-/// A cluster that writes, or has written, to the archive.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Owner {
-    /// Counts the owners from 1 on.
-    pub number: u32,
-    /// The identity of the cluster.
-    pub cluster: i64,
-    /// Its disks stand for the time from here on.
-    pub since: Timestamp,
-}
-
-/// A pack with a receipt.
-#[derive(Clone, Debug)]
-pub struct Pack {
-    /// Its name.
-    pub name: PackName,
-    /// Its receipt; the default if that is damaged.
-    pub receipt: Arc<Receipt>,
-    /// False if the pack is gone or has another size, or if its receipt is damaged.
-    pub is_present: bool,
-    /// When its receipt was written, by the clock of the bucket.
-    pub(crate) written: Timestamp,
-    /// When the last of the packs that replace it was written.
-    pub(crate) replaced: Option<Timestamp>,
-}
 
 /// The contents of an archive.
 #[derive(Clone, Debug, Default)]
 pub struct Catalog {
     /// By day, and then by name.
     pub(crate) days: BTreeMap<i64, Vec<Pack>>,
-    /// The packs without a receipt, and when they were written.
-    pub(crate) unverified: Vec<(PackName, Timestamp)>,
     /// Ascending. The last one may write.
     pub(crate) owners: Vec<Owner>,
-    pub(crate) deletions: BTreeMap<DeletionId, Deletion>,
+    pub(crate) deletions: BTreeMap<DeletionHash, NamedDeletion>,
     /// By their numbers, each with the time at which it was written.
     pub(crate) policies: BTreeMap<u32, (Timestamp, Arc<Policy>)>,
     /// When the newest object was written. It stands for the clock of the bucket.
     pub(crate) newest: Timestamp,
     /// The packs that this process has seen before their time had ended: its clock, or that of their packer, was wrong.
     pub(crate) premature: BTreeSet<PackName>,
-}
-
-impl Pack {
-    /// Returns the shards and times of which it has all rows.
-    pub fn complete(&self) -> ShardTimes {
-        self.name.pairs().difference(&self.receipt.holes)
-    }
 }
 
 impl Catalog {
@@ -77,15 +44,24 @@ impl Catalog {
         }
         for packs in self.days.values_mut() {
             packs.sort_by_key(|pack| pack.name);
-            let times = Vec::from_iter(packs.iter().map(|pack| replaced(pack.name, packs)));
-            (packs.iter_mut().zip(times)).for_each(|(pack, at)| pack.replaced = at);
+            find_replaced(packs);
         }
         self
     }
 
-    /// Notes the packs whose time has not ended `now`, and keeps those that were noted in the `known` catalog.
+    /// Marks the packs for which `fault` returns an error as unreadable, so that their inputs count again.
     #[must_use]
-    pub fn with_premature(mut self, known: &Self, now: Timestamp) -> Self {
+    pub fn with_unreadable(mut self, fault: impl Fn(&Pack) -> Option<Error>) -> Self {
+        for pack in self.days.values_mut().flatten() {
+            if let Some(error) = fault(pack) {
+                pack.condition = Condition::Unreadable(error);
+            }
+        }
+        self.with_packs([])
+    }
+
+    /// Notes the packs whose time has not ended `now`, and keeps those that were noted in the `known` catalog.
+    pub(crate) fn with_premature(mut self, known: &Self, now: Timestamp) -> Self {
         let names = self.all_current().map(|pack| pack.name);
         self.premature = names
             .filter(|name| now < name.span.time().end || known.premature.contains(name))
@@ -95,26 +71,33 @@ impl Catalog {
 
     /// Returns true if `pack` is there, and can have all samples of its time.
     pub(crate) fn is_final(&self, pack: &Pack) -> bool {
-        pack.is_present && !self.premature.contains(&pack.name)
+        pack.is_intact() && pack.receipt.until.is_none() && !self.premature.contains(&pack.name)
     }
 
-    /// Returns the cluster that may write.
-    pub fn owner(&self) -> Option<Owner> {
-        self.owners.last().copied()
+    /// Iterates over all packs, also those that are replaced.
+    pub fn all(&self) -> impl Iterator<Item = &Pack> + Clone {
+        self.days.values().flatten()
     }
 
-    /// Returns true if `cluster` is the owner, or once was.
-    pub fn has_owner(&self, cluster: i64) -> bool {
-        self.owners.iter().any(|owner| owner.cluster == cluster)
+    /// Returns the pack with `name`.
+    pub fn get(&self, name: PackName) -> Option<&Pack> {
+        let packs = self.days.get(&name.span.day)?;
+        Some(&packs[packs.binary_search_by_key(&name, |pack| pack.name).ok()?])
     }
 
-    /// Iterates over the packs of `days` that are not replaced, also those that are not present.
+    /// Iterates over the packs whose receipts the listing has failed to get.
+    pub fn unknown(&self) -> impl Iterator<Item = &Pack> {
+        self.all()
+            .filter(|pack| matches!(pack.condition, Condition::Unknown(_)))
+    }
+
+    /// Iterates over the packs of `days` that readers need, also those that cannot be read.
     pub fn current(&self, days: Range<i64>) -> impl DoubleEndedIterator<Item = &Pack> + Clone {
         let packs = self.days.range(days).flat_map(|(_, packs)| packs);
-        packs.filter(|pack| pack.replaced.is_none())
+        packs.filter(|pack| !pack.is_hidden)
     }
 
-    /// Iterates over all packs that are not replaced.
+    /// Iterates over all packs that readers need.
     pub fn all_current(&self) -> impl DoubleEndedIterator<Item = &Pack> + Clone {
         self.current(i64::MIN..i64::MAX)
     }
@@ -125,9 +108,15 @@ impl Catalog {
         span: Span,
         partition: Partition,
     ) -> impl Iterator<Item = &Pack> + Clone {
-        self.current(span.day..span.day + 1).filter(move |pack| {
-            pack.name.partition.overlaps(partition) && pack.name.span.slots().overlaps(span.slots())
-        })
+        self.days
+            .get(&span.day)
+            .into_iter()
+            .flatten()
+            .filter(move |pack| {
+                pack.replaced.is_none()
+                    && pack.name.partition.overlaps(partition)
+                    && pack.name.span.slots().overlaps(span.slots())
+            })
     }
 
     /// Iterates over the packs that are not replaced, and may have samples in `range`.
@@ -149,7 +138,7 @@ impl Catalog {
     /// Returns the end of the newest pack.
     pub fn end(&self) -> Option<Timestamp> {
         let (_, packs) = self.days.last_key_value()?;
-        packs.iter().map(|pack| pack.name.span.time().end).max()
+        packs.iter().map(|pack| pack.time().end).max()
     }
 
     /// Returns the end of the newest span of which all shards are packed, or else since when the owner writes.
@@ -157,8 +146,12 @@ impl Catalog {
         let newest = self.all_current().rfind(|pack| self.is_final(pack));
         let day = newest.map_or(0, |pack| pack.name.span.day);
         let recent = (self.current(day - 2..day + 1)).filter(|pack| self.is_final(pack));
-        let is_whole =
-            |span: &Span| shards_of(recent.clone().filter(|pack| pack.name.span == *span)).is_all();
+        let is_whole = |span: &Span| {
+            covers(
+                recent.clone().filter(|pack| pack.name.span == *span),
+                Partition::ALL,
+            )
+        };
         let spans = BTreeSet::from_iter(recent.clone().map(|pack| pack.name.span));
         let ends = spans
             .into_iter()
@@ -169,10 +162,7 @@ impl Catalog {
 
     /// Returns the shards and times in `time` for which there should be packs: all since the first owner, and earlier imports.
     pub fn expected(&self, time: Range<Timestamp>) -> ShardTimes {
-        let since = self
-            .owners
-            .first()
-            .map_or(Timestamp::MAX, |owner| owner.since);
+        let since = self.expected_since();
         let mut pairs = ShardTimes::of(ShardSet::ALL, since..Timestamp::MAX);
         let (first, end) = (day_of(time.start), day_of(time.end.min(since)) + 1);
         for pack in self.current(first.min(end)..end) {
@@ -181,34 +171,28 @@ impl Catalog {
         pairs.within(time)
     }
 
-    /// Returns true if present packs of `day` have all writes for which `number` stands on the disk of `node`.
-    pub fn has_disk(&self, day: i64, node: u32, number: u64) -> bool {
-        let packs = self.current(day..day + 1);
-        let packs = packs.filter(|pack| pack.is_present && pack.receipt.has_disk(node, number));
-        shards_of(packs).is_all()
+    /// Returns the time from which on every hour should have a pack.
+    pub(crate) fn expected_since(&self) -> Timestamp {
+        self.owners
+            .first()
+            .map_or(Timestamp::MAX, |owner| owner.since)
+    }
+
+    /// Returns true if the packs of `span` have all writes to `partition` for which `number` stands on the disk of `node`.
+    pub fn has_disk(&self, span: Span, partition: Partition, node: u32, number: u64) -> bool {
+        let packs = self.current(span.day..span.day + 1).filter(|pack| {
+            pack.name.span == span
+                && pack.is_intact()
+                && pack.receipt.has_disk(node, number)
+                && !self.has_withdrawn_deletion(pack)
+        });
+        covers(packs, partition)
     }
 
     /// Returns the number of partitions of the newest packs.
     pub fn n_partitions(&self) -> u32 {
         let newest = self.all_current().next_back();
         newest.map_or(1, |pack| pack.name.partition.n_like_it())
-    }
-
-    /// Returns true if the deletion `id` is stored.
-    pub fn has_deletion(&self, id: DeletionId) -> bool {
-        self.deletions.contains_key(&id)
-    }
-
-    /// Returns the deletions that may cover samples of `pack`, of the stored and of `more` ones.
-    pub fn deletions_for(&self, pack: &Pack, more: &[(DeletionId, Deletion)]) -> Vec<Deletion> {
-        let more = more.iter().filter(|(id, _)| !self.has_deletion(*id));
-        let all = self.deletions.iter().chain(more.map(|(id, one)| (id, one)));
-        let slots = pack.name.span.slots();
-        let times = TimeRange::between(slots.start() - HOUR, slots.end() + HOUR);
-        all.filter(|(id, one)| **id > pack.receipt.deletion && one.range.overlaps(times))
-            .filter(|_| pack.receipt.samples > 0)
-            .map(|(_, one)| one.clone())
-            .collect()
     }
 
     /// Returns the newest policy of retention with its number.
@@ -218,7 +202,7 @@ impl Catalog {
     }
 
     /// Returns the time by which ages are judged. Only if both clocks are ahead, it is, too.
-    pub(crate) fn clock(&self, now: Timestamp) -> Timestamp {
+    pub fn clock(&self, now: Timestamp) -> Timestamp {
         now.min(self.newest)
     }
 
@@ -259,36 +243,20 @@ impl Catalog {
             .collect()
     }
 
-    /// Returns the start of the first day whose current packs differ from those of `other`.
+    /// Returns the start of the first day whose samples may differ from those of `other`.
     pub fn first_change(&self, other: &Self) -> Option<Timestamp> {
+        if !self.deletions.keys().eq(other.deletions.keys()) {
+            return self.start().into_iter().chain(other.start()).min();
+        }
         let names = |catalog: &Self| {
             BTreeSet::from_iter(
                 catalog
                     .all_current()
-                    .map(|pack| (pack.name, pack.is_present)),
+                    .map(|pack| (pack.name, pack.is_intact())),
             )
         };
         let (own, others) = (names(self), names(other));
         let first = own.symmetric_difference(&others).next();
         first.map(|(name, _)| day_start(name.span.day))
     }
-}
-
-fn shards_of<'p>(packs: impl Iterator<Item = &'p Pack>) -> ShardSet {
-    packs.fold(ShardSet::EMPTY, |all, pack| {
-        all.union(&pack.name.partition.shards())
-    })
-}
-
-/// Returns since when present `packs` that have `name` as their input cover all its shards.
-fn replaced(name: PackName, packs: &[Pack]) -> Option<Timestamp> {
-    let successors =
-        (packs.iter()).filter(|pack| pack.is_present && pack.receipt.inputs.contains(&name));
-    let newest = successors.clone().map(|pack| pack.written).max()?;
-    (name.partition.shards().is_subset(&shards_of(successors))).then_some(newest)
-}
-
-/// Returns the shards and times of which one of `packs` has all rows.
-pub(crate) fn complete<'p>(packs: impl Iterator<Item = &'p Pack>) -> ShardTimes {
-    packs.fold(ShardTimes::new(), |all, pack| all.union(&pack.complete()))
 }

@@ -18,6 +18,12 @@ pub enum Error {
         /// The answer, and what to do about it.
         cause: String,
     },
+    /// The object with this name is in a storage class that cannot be read.
+    #[error("{0} is in cold storage: restore it, and exclude the archive from that lifecycle rule")]
+    Cold(String),
+    /// The pack with this name has no receipt that can be read.
+    #[error("{0} has no receipt: put that back, or run `pleiades archive verify --write-receipts`")]
+    NoReceipt(String),
     /// An object is not what its name says.
     #[error("{name} is damaged: {why}")]
     Damaged {
@@ -42,9 +48,20 @@ impl Error {
             object_store::Error::NotFound { .. } if attempt == "read" => {
                 return Self::NotFound(name.to_owned());
             }
-            _ if ["401 Unauthorized", "403 Forbidden", "Permission denied"]
+            _ if ["InvalidObjectState", "BlobArchived", "BlobBeingRehydrated"]
                 .iter()
-                .any(|status| text.contains(status)) =>
+                .any(|code| text.contains(code)) =>
+            {
+                return Self::Cold(name.to_owned());
+            }
+            _ if [
+                "401 Unauthorized",
+                "403 Forbidden",
+                "Permission denied",
+                "ExpiredToken",
+            ]
+            .iter()
+            .any(|status| text.contains(status)) =>
             {
                 "; check the credentials, and that they allow this"
             }
@@ -53,8 +70,7 @@ impl Error {
         };
         Self::Request {
             attempt: format!("{attempt} {name}"),
-            // Servers answer with XML of several lines.
-            cause: Vec::from_iter(text.split_whitespace()).join(" ") + advice,
+            cause: cause_in(&text) + advice,
         }
     }
 
@@ -71,4 +87,40 @@ impl Error {
             why: why.to_string(),
         }
     }
+}
+
+/// The number of characters of a server's answer that an error shows.
+const MAX_CAUSE_CHARS: usize = 300;
+
+/// Returns the server and its answer in the `text` of an error of `object_store`, whose fields are private.
+fn cause_in(text: &str) -> String {
+    let between = |start: &str, end: &str| Some(text.split_once(start)?.1.split_once(end)?.0);
+    let request = between("://", " ").zip(text.split_once(" - "));
+    let cause = match request.filter(|_| text.contains("Error performing ")) {
+        Some((url, (_, answer))) => {
+            let authority = url.split(['/', '?']).next().unwrap_or(url);
+            let server = authority.rsplit('@').next().unwrap_or(authority);
+            let answer = answer
+                .trim_start_matches("HTTP error: ")
+                .trim_start_matches("Server returned non-2xx status code: ");
+            let plain = answer
+                .split(['<', '\u{feff}'])
+                .next()
+                .map(|plain| plain.trim_end_matches([':', ' ', '\n']));
+            let message = between("<Message>", "</Message>").and_then(|all| all.lines().next());
+            let parts = [Some(server), plain, between("<Code>", "</Code>"), message];
+            Vec::from_iter(parts.into_iter().flatten()).join(": ")
+        }
+        None => {
+            let generic = text
+                .strip_prefix("Generic ")
+                .and_then(|rest| rest.split_once(" error: "));
+            generic.map_or(text, |(_, cause)| cause).to_owned()
+        }
+    };
+    let line = Vec::from_iter(cause.split_whitespace()).join(" ");
+    line.trim_end_matches('.')
+        .chars()
+        .take(MAX_CAUSE_CHARS)
+        .collect()
 }

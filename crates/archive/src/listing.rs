@@ -1,105 +1,206 @@
 //! Reads the catalog from a bucket, and adds its small objects.
-use std::{collections::BTreeMap, sync::Arc};
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, OnceLock},
+};
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use model::{Deletion, Timestamp};
+use model::Timestamp;
 
 use crate::{
-    Bucket, Catalog, DeletionId, Error, Owner, Pack, PackName, Policy, Receipt,
+    Bucket, Catalog, Condition, DeletionId, Error, NamedDeletion, Owner, Pack, PackName, Policy,
+    Receipt,
     bucket::Object,
-    records::{DeletionRecord, OwnerRecord, decode, encode},
+    records::{DeletionRecord, decode, encode},
 };
 
 /// The number of receipts that are downloaded at once.
 const CONCURRENCY: usize = 64;
+/// For how many listings a new pack without a receipt is left out, since its packer may still be reading it back.
+const NEW_PACK_LISTINGS: u64 = 60;
+/// A receipt in cold storage is requested again after this many listings.
+const COLD_LISTINGS: u64 = 10;
 
-impl Catalog {
-    /// Lists `bucket`. Objects never change, so only those are downloaded that `known` lacks.
+/// Lists a bucket again and again. It keeps each small object that it has downloaded, even if the listing then fails.
+#[derive(Default)]
+pub struct Lister {
+    last: Arc<Catalog>,
+    n_listings: u64,
+    /// By their names, each with the time at which it was written.
+    meta: BTreeMap<String, (Timestamp, Meta)>,
+    /// The packs that await their receipts, each with the number of the listing that first had it.
+    new_packs: BTreeMap<PackName, u64>,
+    /// The receipts whose downloads have failed, each with the number of the last such listing.
+    failed: BTreeMap<PackName, u64>,
+}
+
+/// An object of `meta/`.
+#[derive(Clone)]
+enum Meta {
+    Owner(Owner),
+    Deletion(NamedDeletion),
+    Policy(u32, Arc<Policy>),
+    Other,
+}
+
+impl Lister {
+    /// Lists `bucket`. A receipt that cannot be downloaded concerns only its own [pack](Condition::Unknown).
     ///
     /// # Errors
-    /// A request fails, or an object other than a receipt is damaged.
-    pub async fn list(bucket: &Bucket, known: &Self) -> Result<Self, Error> {
-        // A pack is written before its receipt, so that it must be listed after it.
+    /// A folder cannot be listed, an object of `meta/` cannot be read, or an object has a newer format.
+    pub async fn list(
+        &mut self,
+        bucket: &Bucket,
+        now: impl Fn() -> Timestamp,
+    ) -> Result<Arc<Catalog>, Error> {
+        // A receipt is written after its pack and its deletions, so that these must be listed after it.
         let receipts = bucket.list("receipts").await?;
         let (packs, others) = tokio::try_join!(bucket.list("packs"), bucket.list("meta"))?;
         let times = receipts.iter().chain(&others).map(|object| object.written);
-        let mut catalog = Self {
+        let mut catalog = Catalog {
             newest: times.max().unwrap_or(Timestamp::MIN),
-            ..Self::default()
+            ..Catalog::default()
         };
-        for object in &others {
-            catalog.add(bucket, object, known).await?;
+        for object in others {
+            if self
+                .meta
+                .get(&object.name)
+                .is_none_or(|(at, _)| *at != object.written)
+            {
+                let meta = read_meta(bucket, &object.name).await?;
+                self.meta
+                    .insert(object.name.clone(), (object.written, meta));
+            }
+            catalog.add(self.meta[&object.name].1.clone(), object.written);
         }
         catalog.owners.sort();
-        let (mut packs, mut reads) = (by_name(packs), Vec::new());
-        for (name, object) in by_name(receipts) {
-            let n_bytes = packs.remove(&name).map(|pack| pack.n_bytes);
-            reads.push(read_pack(bucket, name, object.written, n_bytes, known));
-        }
-        let all: Vec<Option<Pack>> = stream::iter(reads)
-            .buffer_unordered(CONCURRENCY)
-            .try_collect()
+        let packs = self
+            .read_packs(bucket, by_name(packs), by_name(receipts))
             .await?;
-        catalog.unverified = packs
-            .into_iter()
-            .map(|(name, pack)| (name, pack.written))
-            .collect();
-        Ok(catalog.with_packs(all.into_iter().flatten()))
+        self.last = Arc::new(catalog.with_packs(packs).with_premature(&self.last, now()));
+        self.n_listings += 1;
+        Ok(Arc::clone(&self.last))
     }
 
-    /// Adds an object of `meta/`. Those with other names are left alone.
-    async fn add(&mut self, bucket: &Bucket, object: &Object, known: &Self) -> Result<(), Error> {
-        let name = format!("meta/{}", object.name);
-        let parts = Vec::from_iter(object.name.split(['-', '.']));
-        let number: Option<u32> = parts.get(1).and_then(|text| text.parse().ok());
-        let second: Option<u64> = parts.get(2).and_then(|text| text.parse().ok());
-        match (&parts[..], number, second) {
-            (["owner", _, _, "json"], Some(number), Some(cluster)) => {
-                let cluster = cluster.cast_signed();
-                let mut owners = known.owners.iter();
-                let since = match owners.find(|one| (one.number, one.cluster) == (number, cluster))
-                {
-                    Some(owner) => owner.since,
-                    None => Timestamp::from_millis(
-                        decode::<OwnerRecord>(&name, &bucket.get(&name, None).await?)?.since,
-                    ),
-                };
-                self.owners.push(Owner {
-                    number,
-                    cluster,
-                    since,
-                });
+    async fn read_packs(
+        &mut self,
+        bucket: &Bucket,
+        mut packs: BTreeMap<PackName, Object>,
+        receipts: BTreeMap<PackName, Object>,
+    ) -> Result<Vec<Pack>, Error> {
+        self.new_packs
+            .retain(|name, _| packs.contains_key(name) && !receipts.contains_key(name));
+        self.failed.retain(|name, _| receipts.contains_key(name));
+        packs.retain(|name, _| receipts.contains_key(name) || !self.is_new(*name));
+        let (mut all, mut unread) = (Vec::new(), Vec::new());
+        for name in BTreeSet::from_iter(packs.keys().chain(receipts.keys()).copied()) {
+            let objects = [packs.get(&name), receipts.get(&name)];
+            let listed = Listed {
+                name,
+                n_bytes: objects[0].map(|pack| pack.n_bytes),
+                written: objects
+                    .iter()
+                    .flatten()
+                    .map(|one| one.written)
+                    .max()
+                    .unwrap_or_default(),
+            };
+            match self
+                .last
+                .get(name)
+                .filter(|known| known.written == listed.written)
+            {
+                _ if objects[1].is_none() => {
+                    all.extend(listed.with(Err(Error::NotFound(name.receipt())))?)
+                }
+                Some(known) if known.has_receipt() => {
+                    all.extend(listed.with(Ok(Arc::clone(&known.receipt)))?)
+                }
+                Some(
+                    known @ Pack {
+                        condition: Condition::Unreadable(Error::Cold(_)),
+                        ..
+                    },
+                ) if !self.n_listings.is_multiple_of(COLD_LISTINGS) => all.push(known.clone()),
+                _ => unread.push(listed),
             }
-            (["deletion", _, _, "json"], Some(owner), Some(number)) => {
-                let id = DeletionId { owner, number };
-                let deletion = match known.deletions.get(&id) {
-                    Some(deletion) => deletion.clone(),
-                    None => decode::<DeletionRecord>(&name, &bucket.get(&name, None).await?)?
-                        .into_deletion(number)
-                        .ok_or_else(|| {
-                            Error::damaged(&name, "it has an invalid selector or range")
-                        })?,
-                };
-                self.deletions.insert(id, deletion);
-            }
-            (["retention", _, "yml"], Some(number), _) => {
-                let same = known
-                    .policies
-                    .get(&number)
-                    .filter(|(at, _)| *at == object.written);
-                let policy = match same {
-                    Some((_, policy)) => Arc::clone(policy),
-                    None => {
-                        Policy::parse(&String::from_utf8_lossy(&bucket.get(&name, None).await?))
-                            .map_err(|why| Error::damaged(&name, why))?
-                            .into()
-                    }
-                };
-                self.policies.insert(number, (object.written, policy));
-            }
-            _ => {}
         }
-        Ok(())
+        unread.sort_by_key(|one| (self.failed.get(&one.name).copied(), Reverse(one.name)));
+        // After a failure, the other receipts wait for the next listing: the bucket may be throttling.
+        let failure = &OnceLock::<Error>::new();
+        let read = |listed: Listed| async move {
+            if let Some(error) = failure.get() {
+                return Ok::<_, Error>((listed.with(Err(error.clone()))?, None));
+            }
+            let (name, mut failed) = (listed.name.receipt(), None);
+            let bytes = bucket.get(&name, None).await;
+            if let Err(error @ Error::Request { .. }) = &bytes {
+                failure.get_or_init(|| error.clone());
+                failed = Some(listed.name);
+            }
+            Ok((
+                listed.with(bytes.and_then(|bytes| decode(&name, &bytes)).map(Arc::new))?,
+                failed,
+            ))
+        };
+        let mut reads = stream::iter(unread).map(read).buffer_unordered(CONCURRENCY);
+        while let Some((pack, failed)) = reads.try_next().await? {
+            all.extend(pack);
+            self.failed
+                .extend(failed.map(|name| (name, self.n_listings)));
+        }
+        Ok(all)
+    }
+
+    /// Returns true if the pack `name`, which has no receipt, has appeared a short time ago.
+    fn is_new(&mut self, name: PackName) -> bool {
+        self.n_listings > 0
+            && self.last.get(name).is_none()
+            && self.n_listings
+                < *self.new_packs.entry(name).or_insert(self.n_listings) + NEW_PACK_LISTINGS
+    }
+}
+
+/// A pack before its receipt is read.
+#[derive(Clone, Copy)]
+struct Listed {
+    name: PackName,
+    /// `None` if only the receipt was listed.
+    n_bytes: Option<u64>,
+    written: Timestamp,
+}
+
+impl Listed {
+    /// Returns `None` if both objects were deleted since the listing.
+    fn with(self, receipt: Result<Arc<Receipt>, Error>) -> Result<Option<Pack>, Error> {
+        let condition = match (receipt.clone(), self.n_bytes) {
+            (Ok(receipt), Some(n_bytes)) if n_bytes == receipt.bytes => Condition::Intact,
+            (Ok(_), Some(_)) => Condition::Unreadable(Error::damaged(
+                &self.name.object(),
+                "its size is not that of its receipt",
+            )),
+            (Ok(_) | Err(Error::Damaged { .. }), None) => Condition::Gone,
+            (Err(Error::NotFound(_)), None) => return Ok(None),
+            (Err(Error::NotFound(_) | Error::Damaged { .. }), Some(_)) => Condition::WithoutReceipt,
+            (Err(error @ Error::Cold(_)), _) => Condition::Unreadable(error),
+            (Err(error @ Error::Request { .. }), _) => Condition::Unknown(error),
+            (Err(error), _) => return Err(error),
+        };
+        let bytes = self.n_bytes.unwrap_or(0);
+        Ok(Some(Pack {
+            name: self.name,
+            receipt: receipt.unwrap_or_else(|_| {
+                Arc::new(Receipt {
+                    bytes,
+                    ..Receipt::default()
+                })
+            }),
+            condition,
+            written: self.written,
+            replaced: None,
+            is_hidden: false,
+        }))
     }
 }
 
@@ -108,33 +209,58 @@ fn by_name(objects: Vec<Object>) -> BTreeMap<PackName, Object> {
     objects.into_iter().filter_map(named).collect()
 }
 
-/// Returns `None` if the receipt was deleted since the listing. `n_bytes` is the listed size of the pack.
-async fn read_pack(
-    bucket: &Bucket,
-    name: PackName,
-    written: Timestamp,
-    n_bytes: Option<u64>,
-    known: &Catalog,
-) -> Result<Option<Pack>, Error> {
-    let mut of_day = known.days.get(&name.span.day).into_iter().flatten();
-    let receipt = match of_day.find(|pack| pack.name == name && pack.receipt.bytes > 0) {
-        Some(pack) => Arc::clone(&pack.receipt),
-        None => {
-            let bytes = bucket.get(&name.receipt(), None).await;
-            match bytes.and_then(|bytes| decode::<Receipt>(&name.receipt(), &bytes)) {
-                Err(Error::NotFound(_)) => return Ok(None),
-                Err(Error::Damaged { .. }) => Arc::default(),
-                receipt => Arc::new(receipt?),
-            }
+/// Downloads the object `file` of `meta/`, unless it has an unknown name.
+async fn read_meta(bucket: &Bucket, file: &str) -> Result<Meta, Error> {
+    let (name, parts) = (
+        format!("meta/{file}"),
+        Vec::from_iter(file.split(['-', '.'])),
+    );
+    let number: Option<u32> = parts.get(1).and_then(|text| text.parse().ok());
+    let second: Option<u64> = parts.get(2).and_then(|text| text.parse().ok());
+    Ok(match (&parts[..], number, second) {
+        (["owner", _, _, "json"], Some(number), Some(cluster)) => {
+            let owner: Owner = decode(&name, &bucket.get(&name, None).await?)?;
+            Meta::Owner(Owner {
+                number,
+                cluster: cluster.cast_signed(),
+                founder: owner.founder || number == 1,
+                ..owner
+            })
         }
-    };
-    Ok(Some(Pack {
-        name,
-        is_present: receipt.bytes > 0 && n_bytes == Some(receipt.bytes),
-        receipt,
-        written,
-        replaced: None,
-    }))
+        (["deletion", _, "json"], ..) | (["deletion", _, _, "json"], Some(_), Some(_)) => {
+            let record: DeletionRecord = decode(&name, &bucket.get(&name, None).await?)?;
+            let invalid = || Error::damaged(&name, "it has an invalid selector or range");
+            Meta::Deletion(NamedDeletion {
+                id: number
+                    .zip(second)
+                    .map(|(owner, number)| DeletionId { owner, number }),
+                ..NamedDeletion::of(&record.into_deletion().ok_or_else(invalid)?)
+            })
+        }
+        (["retention", _, "yml"], Some(number), _) => {
+            let policy = Policy::parse(&String::from_utf8_lossy(&bucket.get(&name, None).await?));
+            Meta::Policy(
+                number,
+                policy.map_err(|why| Error::damaged(&name, why))?.into(),
+            )
+        }
+        _ => Meta::Other,
+    })
+}
+
+impl Catalog {
+    fn add(&mut self, meta: Meta, written: Timestamp) {
+        match meta {
+            Meta::Owner(owner) => self.owners.push(owner),
+            // During an upgrade, each release stores a deletion under its own name.
+            Meta::Deletion(new @ NamedDeletion { id, .. }) => {
+                let known = self.deletions.entry(new.hash.clone()).or_insert(new);
+                known.id = known.id.into_iter().chain(id).min();
+            }
+            Meta::Policy(number, policy) => self.policies.extend([(number, (written, policy))]),
+            Meta::Other => {}
+        }
+    }
 }
 
 impl Bucket {
@@ -142,19 +268,21 @@ impl Bucket {
     ///
     /// # Errors
     /// [`Error`]
-    pub async fn put_owner(&self, owner: Owner) -> Result<(), Error> {
+    pub async fn put_owner(&self, owner: &Owner) -> Result<(), Error> {
         let name = format!("meta/owner-{:06}-{}.json", owner.number, owner.cluster);
-        let since = owner.since.as_millis();
-        self.put(&name, encode(&OwnerRecord { since })).await
+        self.put(&name, encode(owner)).await
     }
 
     /// Stores a deletion, which readers apply to all packs that lack it.
     ///
     /// # Errors
     /// [`Error`]
-    pub async fn put_deletion(&self, id: DeletionId, deletion: &Deletion) -> Result<(), Error> {
-        let name = format!("meta/deletion-{:06}-{:09}.json", id.owner, id.number);
-        self.put(&name, encode(&DeletionRecord::of(deletion))).await
+    pub async fn put_deletion(&self, named: &NamedDeletion) -> Result<(), Error> {
+        self.put(
+            &named.object(),
+            encode(&DeletionRecord::of(&named.deletion)),
+        )
+        .await
     }
 
     /// Stores the policy of retention with the next `number`.

@@ -101,6 +101,11 @@ impl Partition {
         Shard(self.first)
     }
 
+    /// Returns its last shard.
+    pub const fn last(self) -> Shard {
+        Shard(self.last)
+    }
+
     /// Iterates over its shards.
     pub fn iter(self) -> impl Iterator<Item = Shard> {
         (self.first..=self.last).map(Shard)

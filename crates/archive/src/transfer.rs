@@ -1,6 +1,7 @@
 //! Whole packs on their way into the bucket and out of it, under their checksums.
 use std::{io, path::Path};
 
+use runtime::Offload;
 use tsdb::pack::{Obstacle, PackRead};
 use xxhash_rust::xxh3::Xxh3;
 
@@ -43,7 +44,7 @@ impl<W: io::Write> io::Write for Checksum<W> {
 }
 
 impl Bucket {
-    /// Writes a whole pack to `sink`.
+    /// Writes a whole pack to `sink`, and returns its checksum.
     ///
     /// # Errors
     /// Also if the pack does not match its `receipt`.
@@ -52,19 +53,22 @@ impl Bucket {
         name: PackName,
         receipt: &Receipt,
         sink: impl io::Write,
-    ) -> Result<(), Error> {
+    ) -> Result<String, Error> {
         let (object, mut sink) = (name.object(), Checksum::new(sink));
         self.download(&object, None, |part| io::Write::write_all(&mut sink, part))
             .await?;
         io::Write::flush(&mut sink)
             .map_err(|error| Error::of_file(&format!("save {object}"), &error))?;
-        if sink.finish() != (receipt.bytes, receipt.checksum.clone()) {
+        let (n_bytes, checksum) = sink.finish();
+        if n_bytes != receipt.bytes
+            || !(receipt.checksum.is_empty() || checksum == receipt.checksum)
+        {
             return Err(Error::damaged(
                 &object,
                 "its checksum is not that of its receipt",
             ));
         }
-        Ok(())
+        Ok(checksum)
     }
 
     /// Uploads the pack in `file`, reads it back, and only then writes its `receipt`, by which it counts.
@@ -76,23 +80,33 @@ impl Bucket {
         name: PackName,
         file: &Path,
         receipt: &Receipt,
+        offload: Offload,
     ) -> Result<(), Error> {
-        self.upload(&name.object(), file).await?;
+        self.upload(&name.object(), file, offload).await?;
         if let Err(error) = self.download_pack(name, receipt, io::sink()).await {
-            // Otherwise it is deleted a day after the next attempt has succeeded.
+            // Otherwise it becomes an input of a later pack.
             let _ = self.delete(&name.object()).await;
             return Err(error);
         }
+        self.put_receipt(name, receipt).await
+    }
+
+    /// Writes the `receipt` of a pack that was read back.
+    ///
+    /// # Errors
+    /// [`Error`]
+    pub async fn put_receipt(&self, name: PackName, receipt: &Receipt) -> Result<(), Error> {
         self.put(&name.receipt(), encode(receipt)).await
     }
 }
 
-/// Checks all bytes of a pack, and that its directory can be read and belongs to `name`.
+/// Checks all bytes of a pack, and that its directory can be read and belongs to `name`. Returns `receipt` with the checksum and the
+/// number of samples that were found.
 ///
 /// # Errors
 /// What is wrong with it, or a failed request.
-pub async fn verify(bucket: &Bucket, name: PackName, receipt: &Receipt) -> Result<(), Error> {
-    bucket.download_pack(name, receipt, io::sink()).await?;
+pub async fn verify(bucket: &Bucket, name: PackName, receipt: &Receipt) -> Result<Receipt, Error> {
+    let checksum = bucket.download_pack(name, receipt, io::sink()).await?;
     let (object, nothing) = (
         name.object(),
         [model::Matcher::equal(model::METRIC_NAME, "")],
@@ -109,15 +123,16 @@ pub async fn verify(bucket: &Bucket, name: PackName, receipt: &Receipt) -> Resul
             }
         }
     }
-    if read.directory(0).is_none_or(|found| {
-        found.scope != name.scope() || found.notes != name.to_string().as_bytes()
-    }) {
-        return Err(Error::damaged(
-            &object,
-            "it is another pack than its name says",
-        ));
-    }
-    Ok(())
+    let directory = read
+        .directory(0)
+        .filter(|found| found.scope == name.scope() && found.notes == name.to_string().as_bytes());
+    let directory = directory
+        .ok_or_else(|| Error::damaged(&object, "it is another pack than its name says"))?;
+    Ok(Receipt {
+        checksum,
+        samples: directory.n_samples,
+        ..receipt.clone()
+    })
 }
 
 impl Bucket {

@@ -9,6 +9,8 @@ pub struct Archived {
     pub first: Timestamp,
     /// The disks of the cluster may lack the earlier samples of the archive.
     pub until: Timestamp,
+    /// Includes all later times of which the archive has rows from other disks, as after a restore.
+    pub foreign: Option<TimeRange>,
     /// Includes all days before `until` of which this disk may have samples that the archive lacks.
     pub early_pending: Option<TimeRange>,
     /// Any later day may have such samples, too.

@@ -37,7 +37,7 @@ pub use self::{
         select::Selection,
     },
     state::{
-        archiving::NumberedDay, arrivals::Arrival, horizon::DelayedDeletion, turns::OpenTransfer,
+        archiving::NumberedSpan, arrivals::Arrival, horizon::DelayedDeletion, turns::OpenTransfer,
     },
     transfer::{
         export::Export, graft::Grafter, history::RejectedHistory, inventory::InventoryEntry,
@@ -247,8 +247,7 @@ impl Tsdb {
 
     /// Records that the archive lacks rows with `slots`. A write calls it before it stores them, and again when they are visible.
     fn end_numbers(&self, slots: impl Iterator<Item = Timestamp>) -> Result<(), TsdbError> {
-        let days = slots.map(|slot| FamilyKind::Blocks.span_at(slot));
-        (self.archiving.as_ref()).map_or(Ok(()), |all| all.end_numbers(days))
+        (self.archiving.as_ref()).map_or(Ok(()), |all| all.end_numbers(slots))
     }
 
     /// Returns true if pushed samples may be older than the newest of their series.

@@ -39,7 +39,7 @@ mod volume;
 pub use codec::DecodeError;
 pub use db::{
     AppendOutcome, Arrival, DamagedRange, DelayedDeletion, DiskShare, EncodedRow, Export, FORMAT,
-    Grafter, InventoryEntry, MAX_AHEAD, MaintenanceStats, Needs, NumberedDay, OpenGroup,
+    Grafter, InventoryEntry, MAX_AHEAD, MaintenanceStats, Needs, NumberedSpan, OpenGroup,
     OpenTransfer, Options, OutgoingRow, PinnedSelection, PushOutcome, PushedSamples,
     ReceivedSeries, RejectedHistory, RejectedSample, RelayGroup, Retention, SampleIndex,
     SealedPart, Selection, SentSeries, SeriesName, SeriesOrdinals, Stats, StoredDay, Totals,

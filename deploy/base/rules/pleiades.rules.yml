@@ -233,3 +233,9 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} days on the disks of Pleiades wait for their packs in the archive"
+      - alert: PleiadesArchiveRemovalAhead
+        expr: max by (namespace) (pleiades_ingester_archive_removal_timestamp_seconds) - time() > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A changed retention file removes samples from the archive of Pleiades in {{ $value | humanizeDuration }}"

@@ -1,4 +1,4 @@
-# Continues the archive of a cluster that is lost. It needs the component archive. See docs/guides/archive.md#recover-a-lost-cluster.
+# Continues the archive of a cluster that is lost. It needs the component archive. See docs/guides/archive-recovery.md#recover-a-lost-cluster.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 patches:

@@ -36,6 +36,20 @@ impl Service {
         Ok(number)
     }
 
+    /// Commits a `deletion` that a restore has undone, unless the state has it. Returns the number of the last deletion.
+    pub(super) async fn commit_again(&self, deletion: Deletion) -> Result<u64, Status> {
+        let covers =
+            |one: &Deletion| one.committed >= deletion.committed && one.replaces(&deletion);
+        if !self.group.current().deletions.iter().any(covers) {
+            let command = Command::Delete {
+                deletion,
+                expired: Timestamp::MIN,
+            };
+            self.execute(command, Code::ResourceExhausted).await?;
+        }
+        Ok(self.group.current().last_deletion)
+    }
+
     /// Returns the time up to which retention has removed all samples on all ingesters.
     fn expired(&self) -> Timestamp {
         let state = self.group.current();

@@ -1,32 +1,28 @@
-//! Copies the rows of a pack into its scratch database, where replicas and older packs are merged.
-use std::{fs::File, io::BufWriter, ops::Range, os::unix::fs::FileExt as _};
-
-use ::archive::{Catalog, Error, Expiry, Pack, plan::Job};
+//! Copies the rows of all disks into the scratch database of a pack, where the replicas are merged.
+use ::archive::{Expiry, plan::Job};
 use cluster::IngesterRpc;
 use coverage::{Coverage, ShardSet, ShardTimes, missing};
 use model::{GroupSlice, Millis, Timestamp};
 use proto::{DELETION_KEY, MAX_MESSAGE_BYTES, SliceJoiner, WireError, v1};
 use tokio::time::timeout;
 use tonic::Status;
-use tsdb::{TsdbError, pack::PackRead};
+use tsdb::TsdbError;
 
 use super::{
     Archive,
     job::{JobError, Scratch},
-    packing::{Situation, Source},
+    survey::{Situation, Source},
 };
 
 /// The number of samples that are stored at once.
 const STORED_SAMPLES: usize = 4 << 20;
-/// The approximate size of the part of a pack that is in memory at once.
-const PART_BYTES: u64 = 64 << 20;
 /// How long a pack waits for rows that only an unreachable ingester has. It then records the hole, and is written again when that returns.
 const PATIENCE: Millis = Millis::from_seconds(15 * 60);
 /// How long a source may be silent. It may be comparing many groups, or waiting for memory.
 const SILENCE: std::time::Duration = std::time::Duration::from_secs(600);
 
 /// Rows on their way into the scratch database.
-struct Batch {
+pub(super) struct Batch {
     scratch: Scratch,
     expiry: Option<Expiry>,
     slices: Vec<GroupSlice>,
@@ -34,7 +30,7 @@ struct Batch {
 }
 
 impl Batch {
-    fn new(scratch: &Scratch, job: &Job) -> Self {
+    pub(super) fn new(scratch: &Scratch, job: &Job) -> Self {
         Self {
             scratch: scratch.clone(),
             expiry: job.expiry.clone(),
@@ -44,14 +40,14 @@ impl Batch {
     }
 
     /// Returns true if the batch is full.
-    fn add(&mut self, slice: GroupSlice) -> bool {
+    pub(super) fn add(&mut self, slice: GroupSlice) -> bool {
         self.n_samples += merge::n_samples(&slice) + slice.rows.len();
         self.slices.push(slice);
         self.n_samples >= STORED_SAMPLES
     }
 
     /// Blocks.
-    fn store(&mut self) -> Result<(), TsdbError> {
+    pub(super) fn store(&mut self) -> Result<(), TsdbError> {
         let mut slices = std::mem::take(&mut self.slices);
         if let Some(expiry) = &self.expiry {
             (slices.iter_mut())
@@ -76,7 +72,7 @@ impl Archive {
         job: &Job,
         situation: &Situation,
     ) -> Result<ShardTimes, JobError> {
-        let (time, Situation { cluster, disks, .. }) = (job.span.time(), situation);
+        let (time, Situation { cluster, disks, .. }) = (job.time(), situation);
         let (mut exports, pairs) = (
             Vec::new(),
             ShardTimes::of(job.partition.shards(), time.clone()),
@@ -98,7 +94,15 @@ impl Archive {
             return Err(JobError::NotYet);
         }
         let (mut holes, mut damaged) = (lacking.silent.union(&lacking.lost), ShardTimes::new());
-        holes.insert(&ShardSet::ALL, Timestamp::MIN..disks.until);
+        holes.insert(&ShardSet::ALL, Timestamp::MIN..disks.border.until);
+        if let Some(foreign) = disks.border.foreign() {
+            // Other disks were in use while these were at rest.
+            holes = holes.union(
+                &disks
+                    .downtime
+                    .within(foreign.start()..foreign.end() + Millis::new(1)),
+            );
+        }
         for (
             _,
             Exported {
@@ -198,61 +202,5 @@ impl Archive {
             }
         }
         Err(failed(Status::data_loss("the export ended early")))
-    }
-
-    /// Copies the rows of the pack `input`, without those of the deletions that it lacks.
-    pub(super) async fn gather_pack(
-        &self,
-        scratch: &Scratch,
-        job: &Job,
-        input: &Pack,
-        catalog: &Catalog,
-    ) -> Result<(), JobError> {
-        let (path, name, size) = (
-            scratch.folder.join("input"),
-            input.name,
-            input.receipt.bytes,
-        );
-        let (bucket, file) = (
-            &self.downloads().await?.bucket,
-            BufWriter::new(File::create(&path)?),
-        );
-        bucket
-            .download_pack(name, &input.receipt, file)
-            .await
-            .map_err(|error| match error {
-                Error::Damaged { .. } => JobError::Input(error),
-                error => error.into(),
-            })?;
-        let deletions = catalog.deletions_for(input, &self.own_deletions(catalog));
-        for part in job.partition.divide(size.div_ceil(PART_BYTES) as u32) {
-            let mut read = PackRead::new(&[size], &[], job.span.slots(), None)
-                .within(part.iter())
-                .of_local_files();
-            read.set_deletions(0, deletions.clone());
-            let (mut batch, file) = (Batch::new(scratch, job), File::open(&path)?);
-            let copy = move |_: &_| -> Result<(), JobError> {
-                // A short result fails the read.
-                let download = |_, range: Range<u64>| {
-                    let mut bytes = vec![0; (range.end - range.start) as usize];
-                    file.read_exact_at(&mut bytes, range.start)
-                        .map(|()| bytes)
-                        .unwrap_or_default()
-                };
-                let mut stored = Ok(());
-                let visited = read.visit_rows(download, |slice| {
-                    if batch.add(slice) {
-                        stored = batch.store();
-                    }
-                    stored.is_ok() && !batch.scratch.canceled.get()
-                });
-                visited.map_err(|(_, obstacle)| {
-                    JobError::Input(Error::of_obstacle(name, &obstacle))
-                })?;
-                Ok(stored.and_then(|()| batch.store())?)
-            };
-            self.storage.in_background(copy).await?;
-        }
-        Ok(())
     }
 }

@@ -2,153 +2,128 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use ::archive::{
-    Catalog, Error, Partition, Span,
-    plan::{self, Disks, Job, PendingDay},
+    Error, PackName, Partition, Span,
+    plan::{self, Disks, Job},
 };
-use cluster::Cluster;
-use futures::{StreamExt as _, TryStreamExt as _, future::join_all, stream};
+use futures::{StreamExt as _, stream};
 use model::{DynSort as _, NodeId, Timestamp};
-use proto::v1::{self, archive_client::ArchiveClient};
-use tokio::time::{Instant, sleep, timeout};
-use tonic::Code;
+use tokio::{
+    sync::oneshot,
+    time::{Instant, sleep},
+};
 use xxhash_rust::xxh3::xxh3_64;
 
-use super::{Activity, Archive, job::JobError};
+use super::{
+    Activity, Archive,
+    job::{JobError, describe},
+    survey::Situation,
+};
 
-/// How long an ingester may take to report its days.
-const TIMEOUT: Duration = Duration::from_secs(10);
-/// A day that is written all the time is packed after this long nevertheless.
-const MAX_BUSY: Duration = Duration::from_secs(3 * 3600);
+/// A span that is written all the time is packed after this long nevertheless.
+const MAX_BUSY: Duration = Duration::from_secs(45 * 60);
+/// For how many intervals an hour must have had no late write before it is packed again. A day waits for one, since an import may wait for it.
+const QUIET_INTERVALS: u32 = 5;
 /// For how many intervals a job that has failed lets the others go first.
 const PAUSE_INTERVALS: u32 = 3;
+/// A round ends after this many failed jobs, which mostly have one cause.
+const MAX_FAILURES: usize = 3;
 const CONCURRENT_DELETIONS: usize = 8;
-
-/// An ingester that has answered.
-pub(super) struct Source {
-    pub(super) node: NodeId,
-    pub(super) address: String,
-    /// `None` if it has no archive.
-    pub(super) days: Option<v1::DaysResponse>,
-}
-
-/// What a round of packing knows.
-pub(super) struct Situation {
-    pub(super) cluster: Arc<Cluster>,
-    pub(super) catalog: Arc<Catalog>,
-    /// This ingester comes first.
-    pub(super) sources: Vec<Source>,
-    pub(super) disks: Disks,
-}
+/// How long a flush waits for the scrapes that were running when it began.
+const FLUSH_PATIENCE: Duration = Duration::from_secs(180);
+const FLUSH_PAUSE: Duration = Duration::from_secs(2);
 
 struct Packer {
     archive: Arc<Archive>,
-    /// The pending days of the last round, each with the times at which it was first seen so, and last seen changed.
-    pending: BTreeMap<i64, (PendingDay, Instant, Instant)>,
-    failed: BTreeMap<(Span, Partition), (Instant, String)>,
+    writes: BTreeMap<Span, Writes>,
+    /// When each job has last failed.
+    failed: BTreeMap<(Span, Partition), Instant>,
+    /// When the last job ended. An earlier listing may lack its pack.
+    last_job: Instant,
+}
+
+/// The writes to a pending span.
+struct Writes {
+    numbers: BTreeMap<u32, u64>,
+    /// When the first one since the last pack was noticed.
+    first: Instant,
+    last: Instant,
 }
 
 impl Archive {
     pub(super) async fn pack_continuously(self: Arc<Self>) {
+        let (started, mut situations) = (Instant::now(), self.situation.subscribe());
         let mut packer = Packer {
             archive: Arc::clone(&self),
-            pending: BTreeMap::new(),
+            writes: BTreeMap::new(),
             failed: BTreeMap::new(),
+            last_job: started,
         };
         self.remove_scratch().await;
-        loop {
-            sleep(self.settings.interval).await;
-            // The follower reports a bucket that cannot be listed.
-            while let Some(situation) = packer.survey().await
+        while situations.changed().await.is_ok() {
+            let situation = situations.borrow_and_update().clone();
+            let began = situation
+                .as_ref()
+                .map_or_else(Instant::now, |one| one.began);
+            if began < packer.last_job {
+                self.hurry.notify_one();
+                continue;
+            }
+            let flushes = Vec::from_iter(
+                self.flushes
+                    .lock()
+                    .extract_if(.., |(asked, _)| *asked <= began),
+            );
+            if !flushes.is_empty() {
+                let outcome = packer.flush(situation.as_deref()).await;
+                for (_, reply) in flushes {
+                    // The caller may be gone.
+                    let _ = reply.send(outcome.clone());
+                }
+                self.hurry.notify_one();
+            } else if let Some(situation) = situation
+                // The other ingesters may still be starting.
+                && began >= started + self.settings.interval
                 && packer.work(&situation).await
-            {}
+            {
+                self.hurry.notify_one();
+            }
         }
+    }
+
+    /// Packs all that the disks of the cluster have. Returns the time before which the bucket then has all samples.
+    pub(super) async fn flush(&self) -> Result<Timestamp, String> {
+        let (reply, outcome) = oneshot::channel();
+        self.flushes.lock().push((Instant::now(), reply));
+        self.hurry.notify_one();
+        outcome.await.map_err(|_| "the ingester stops")?
     }
 }
 
 impl Packer {
-    /// Returns `None` unless this cluster may write.
-    async fn survey(&mut self) -> Option<Situation> {
-        let archive = Arc::clone(&self.archive);
-        archive.ownership(&*archive.last_catalog()?)?;
-        let cluster = archive.cluster();
-        let members = cluster.members_of(v1::Role::Ingester);
-        let answers = join_all(members.map(|member| self.ask(member))).await;
-        let mut sources = Vec::from_iter(answers.into_iter().flatten());
-        sources.dyn_sort_by_key(|source| source.node != archive.node.id());
-        let catalog = archive.catalog_since(Instant::now()).await.ok()?;
-        let owner = archive.ownership(&catalog)?;
-        let mut disks = self.disks(&sources, &cluster);
-        if owner.number > 1 {
-            disks.until = disks.until.max(owner.since);
-        }
-        // An ingester that joins later does not know what was dropped before.
-        archive
-            .storage
-            .update_border(|border| border.until = border.until.max(disks.until));
-        Some(Situation {
-            cluster,
-            catalog,
-            sources,
-            disks,
-        })
-    }
-
-    async fn ask(&self, member: &v1::Member) -> Option<Source> {
-        let (node, channels) = (NodeId(member.node), &self.archive.node.components.channels);
-        let mut client = ArchiveClient::new(channels.to(&member.grpc).ok()?);
-        let call = client.days(cluster::request_for(node, 0, v1::DaysRequest {}));
-        let days = match timeout(TIMEOUT, call).await.ok()? {
-            Err(status) if status.code() == Code::Unimplemented => None,
-            answer => Some(answer.ok()?.into_inner()),
-        };
-        Some(Source {
-            node,
-            address: member.grpc.clone(),
-            days,
-        })
-    }
-
-    /// Adds up the answers of `sources`, and notes which days are still being written.
-    fn disks(&mut self, sources: &[Source], cluster: &Cluster) -> Disks {
-        let mut disks = Disks {
-            until: Timestamp::MIN,
-            ..Disks::default()
-        };
-        for (node, answer) in sources
-            .iter()
-            .filter_map(|one| Some((one.node, one.days.as_ref()?)))
-        {
-            disks.until = disks.until.max(Timestamp::from_millis(answer.until_millis));
-            for day in answer.days.iter().filter(|day| !day.is_archived) {
-                let pending = disks.pending.entry(day.day).or_default();
-                pending.numbers.insert(node.0, day.number);
-                pending.n_bytes +=
-                    day.n_bytes / cluster.replication_factor.clamp(1, sources.len()) as u64;
-            }
-        }
-        self.pending
-            .retain(|day, _| disks.pending.contains_key(day));
-        for (day, pending) in &mut disks.pending {
+    /// Returns `disks` with the spans marked that are still being written.
+    fn with_busy(&mut self, mut disks: Disks) -> Disks {
+        self.writes
+            .retain(|span, _| disks.pending.contains_key(span));
+        for (span, pending) in &mut disks.pending {
             let now = Instant::now();
-            let (known, first, changed) =
-                self.pending
-                    .entry(*day)
-                    .or_insert((pending.clone(), now, now));
-            // A disk that has confirmed the day is no change.
-            if pending
-                .numbers
-                .iter()
+            let known = self.writes.entry(*span).or_insert(Writes {
+                numbers: BTreeMap::new(),
+                first: now,
+                last: now,
+            });
+            // A disk that has confirmed the span is no change.
+            if (pending.numbers.iter())
                 .any(|(node, number)| known.numbers.get(node) != Some(number))
             {
-                (*known, *changed) = (pending.clone(), now);
+                (known.numbers, known.last) = (pending.numbers.clone(), now);
             }
-            pending.is_busy =
-                changed.elapsed() < self.archive.settings.interval && first.elapsed() < MAX_BUSY;
+            let quiet = self.archive.settings.interval * span.hour.map_or(1, |_| QUIET_INTERVALS);
+            pending.is_busy = known.last.elapsed() < quiet && known.first.elapsed() < MAX_BUSY;
         }
         disks
     }
 
-    /// Works for about an interval. Returns true if jobs are left.
+    /// Works for about an interval. Returns true if jobs are left that can begin at once.
     async fn work(&mut self, situation: &Situation) -> bool {
         let archive = Arc::clone(&self.archive);
         let (began, now, interval) = (
@@ -156,7 +131,10 @@ impl Packer {
             archive.node.now(),
             archive.settings.interval,
         );
-        let (catalog, disks) = (Arc::clone(&situation.catalog), situation.disks.clone());
+        let (catalog, disks) = (
+            Arc::clone(&situation.catalog),
+            self.with_busy(situation.disks.clone()),
+        );
         let mut jobs = archive
             .node
             .offload()
@@ -165,70 +143,104 @@ impl Packer {
         jobs.retain(|job| packer_of(job, situation) == Some(archive.node.id()));
         self.failed
             .retain(|key, _| jobs.iter().any(|job| (job.span, job.partition) == *key));
-        let is_paused = |(at, _): &(Instant, String)| at.elapsed() < interval * PAUSE_INTERVALS;
+        let failed_at = |job: &Job| self.failed.get(&(job.span, job.partition)).copied();
         jobs.retain(|job| {
-            !self
-                .failed
-                .get(&(job.span, job.partition))
-                .is_some_and(is_paused)
+            failed_at(job).is_none_or(|at| at.elapsed() >= interval * PAUSE_INTERVALS)
         });
-        let (mut jobs, mut has_written) = (jobs.into_iter(), false);
+        jobs.dyn_sort_by_key(failed_at);
+        let (mut jobs, mut has_written, mut n_failures) = (jobs.into_iter(), false, 0);
         while (!has_written || began.elapsed() < interval)
+            && n_failures < MAX_FAILURES
             && let Some(job) = jobs.next()
         {
-            let key = (job.span, job.partition);
-            match archive.write_pack(&job, situation).await {
-                Ok(()) => {
-                    has_written = true;
-                    self.failed.remove(&key);
-                    self.pending
-                        .entry(job.span.day)
-                        .and_modify(|(_, first, _)| *first = Instant::now());
-                }
-                Err(JobError::NotYet) => {}
-                Err(error) => {
-                    let text = format!("the pack of {}: {error}", super::job::describe(job.span));
-                    self.failed.insert(key, (Instant::now(), text.clone()));
-                    archive.record(Activity::Packing, Err(text));
-                    return false;
-                }
+            match self.run(&job, situation).await {
+                Ok(is_written) => has_written |= is_written,
+                Err(_) => n_failures += 1,
             }
         }
         let cleaned = self.clean(situation).await;
         if cleaned.is_err() || self.failed.is_empty() {
             archive.record(Activity::Packing, cleaned);
         }
-        jobs.next().is_some()
+        n_failures == 0 && jobs.next().is_some()
     }
 
-    /// Deletes replaced packs, if this is the first ingester that has answered.
+    /// Returns false if the rows of `job` are not complete yet.
+    async fn run(&mut self, job: &Job, situation: &Situation) -> Result<bool, String> {
+        let (key, written) = (
+            (job.span, job.partition),
+            self.archive.write_pack(job, situation).await,
+        );
+        if matches!(written, Err(JobError::NotYet)) {
+            return Ok(false);
+        }
+        self.last_job = Instant::now();
+        if let Err(error) = written {
+            let text = format!("the pack of {}: {error}", describe(job.span));
+            self.failed.insert(key, self.last_job);
+            self.archive.record(Activity::Packing, Err(&text));
+            return Err(text);
+        }
+        self.failed.remove(&key);
+        self.writes
+            .entry(job.span)
+            .and_modify(|writes| writes.first = self.last_job);
+        Ok(true)
+    }
+
+    /// Writes all packs that are pending, and those of the current hour, whichever ingester would write them otherwise.
+    async fn flush(&mut self, situation: Option<&Situation>) -> Result<Timestamp, String> {
+        let is_clear = |one: &&Situation| {
+            one.disks.missed_deletions.is_empty() && one.catalog.unknown().next().is_none()
+        };
+        let Some(situation) = situation.filter(is_clear) else {
+            let error = self.archive.errors.lock().values().next().cloned();
+            return Err(error.unwrap_or_else(|| "a deletion is under way; try again".to_owned()));
+        };
+        if let Some(member) = situation.bystander() {
+            return Err(format!(
+                "{} does not answer, or has no --archive.url",
+                member.id
+            ));
+        }
+        let now = self.archive.node.now();
+        for job in plan::flush(&situation.catalog, &situation.disks, now) {
+            let began = Instant::now();
+            while !self.run(&job, situation).await? {
+                if began.elapsed() > FLUSH_PATIENCE
+                    || self.archive.cluster().last_deletion != situation.cluster.last_deletion
+                {
+                    return Err(format!(
+                        "the rows of {} are not complete yet; try again",
+                        describe(job.span)
+                    ));
+                }
+                sleep(FLUSH_PAUSE).await;
+            }
+        }
+        Ok(now)
+    }
+
+    /// Deletes replaced packs for about an interval, if this is the first ingester that has answered. Returns the first failure.
     async fn clean(&self, situation: &Situation) -> Result<(), Error> {
-        let archive = &self.archive;
-        if packers(situation).min() != Some(archive.node.id()) {
+        let (archive, began) = (&self.archive, Instant::now());
+        if situation.packers().min() != Some(archive.node.id()) {
             return Ok(());
         }
-        let bucket = &archive.downloads().await?.bucket;
-        let all = plan::garbage(&situation.catalog, archive.node.now()).into_iter();
-        let (receipts, packs): (Vec<_>, Vec<_>) =
-            all.partition(|name| name.starts_with("receipts/"));
-        for names in [receipts, packs] {
-            let deletions =
-                stream::iter(names).map(|name| async move { bucket.delete(&name).await });
-            deletions
-                .buffer_unordered(CONCURRENT_DELETIONS)
-                .try_collect::<()>()
-                .await?;
-        }
-        Ok(())
+        let bucket = archive.bucket().await?;
+        let delete = |name: PackName| async move {
+            if began.elapsed() < archive.settings.interval {
+                bucket.delete(&name.receipt()).await?;
+                bucket.delete(&name.object()).await?;
+            }
+            Ok(())
+        };
+        let garbage = plan::garbage(&situation.catalog, archive.node.now());
+        let outcomes = stream::iter(garbage)
+            .map(delete)
+            .buffer_unordered(CONCURRENT_DELETIONS);
+        outcomes.collect::<Vec<_>>().await.into_iter().collect()
     }
-}
-
-fn packers(situation: &Situation) -> impl Iterator<Item = NodeId> {
-    let able = situation
-        .sources
-        .iter()
-        .filter(|source| source.days.is_some());
-    able.map(|source| source.node)
 }
 
 /// Picks one of the ingesters that have answered, by rendezvous hashing. Two that disagree only waste work.
@@ -244,5 +256,5 @@ fn packer_of(job: &Job, situation: &Situation) -> Option<NodeId> {
             .concat(),
         )
     };
-    packers(situation).max_by_key(weight)
+    situation.packers().max_by_key(weight)
 }

@@ -1,7 +1,7 @@
 //! Opens the packs of a selection for a query, and says what they lack.
 use std::sync::Arc;
 
-use ::archive::{Catalog, Error, Pack, PackName, Selection, SelectionError};
+use ::archive::{Catalog, Condition, Error, Pack, PackName, Selection, SelectionError};
 use cluster::{ArchiveReport, ArchiveShare};
 use coverage::ShardTimes;
 use model::{Millis, TimeRange};
@@ -36,17 +36,19 @@ impl Archive {
     /// Returns a catalog that has all days which a disk has dropped so far. It does not wait for a bucket that is known to fail.
     pub(super) async fn catalog_for_query(&self) -> Result<Arc<Catalog>, Status> {
         let unavailable = |error: Error| Status::unavailable(error.to_string());
-        if let Some(error) = self.listing.lock().failure.clone() {
-            return Err(unavailable(error));
-        }
         let now = Instant::now();
         let since = now
             .checked_sub(self.settings.interval * LISTING_INTERVALS)
             .unwrap_or(now);
-        let catalog = self.catalog_since(since).await.map_err(unavailable)?;
+        let failure = self.listing.lock().failure.clone();
+        let catalog = match (self.recent_catalog(since), failure) {
+            (Some(catalog), _) => catalog,
+            (None, Some(error)) => return Err(unavailable(error)),
+            (None, None) => self.catalog_since(since).await.map_err(unavailable)?,
+        };
         let is_readable = self.settings.is_read_only
             || self.settings.adopts
-            || catalog.has_owner(self.cluster().seen().cluster);
+            || catalog.entry_of(self.identity()).is_some();
         match catalog.start() {
             None => Err(Status::unavailable("the bucket is empty")),
             Some(_) if !is_readable => {
@@ -103,7 +105,11 @@ impl Archive {
                 .min(share.before)
                 .max(range.start());
         let wanted = ShardTimes::of(share.shards.clone(), time.clone());
-        report.complete = report.complete.intersection(&wanted);
+        // A pack that cannot be read may have more than the others of its time.
+        report.complete = report
+            .complete
+            .difference(&report.lacking)
+            .intersection(&wanted);
         report.lacking = catalog
             .expected(time)
             .intersection(&wanted)
@@ -127,9 +133,17 @@ impl Archive {
         loop {
             let (mut report, mut readable) = (ArchiveReport::default(), Vec::new());
             for pack in packs {
-                match self.damage_of(pack) {
-                    Some(error) => report.damage = error.to_string(),
-                    None => readable.push(*pack),
+                if let Condition::Unknown(error) = &pack.condition {
+                    return Err(Status::unavailable(error.to_string()));
+                }
+                let damage = self.damage_of(pack);
+                if pack.is_readable() && damage.is_none() {
+                    readable.push(*pack);
+                } else if !pack.is_empty() {
+                    report.lacking = report.lacking.union(&pack.name.pairs());
+                }
+                if let Some(error) = damage.or_else(|| pack.fault()) {
+                    report.damage = error.to_string();
                 }
             }
             let mut read = begin(&Vec::from_iter(
@@ -158,10 +172,15 @@ impl Archive {
         }
     }
 
+    /// Returns what a query has recently found wrong with a pack of `catalog`.
+    pub(super) fn recent_damage(&self, catalog: &Catalog) -> Option<Error> {
+        catalog
+            .all_current()
+            .filter(|pack| pack.is_intact())
+            .find_map(|pack| self.damage_of(pack))
+    }
+
     fn damage_of(&self, pack: &Pack) -> Option<Error> {
-        if !pack.is_present {
-            return Some(Error::NotFound(pack.name.object()));
-        }
         let mut damaged = self.damaged.lock();
         damaged.retain(|_, (at, _)| at.elapsed() < DAMAGE_LIFETIME);
         damaged.get(&pack.name).map(|(_, error)| error.clone())

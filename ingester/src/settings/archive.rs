@@ -6,6 +6,7 @@ use std::{
     time::Duration,
 };
 
+use ::archive::Bucket;
 use config::parse_size;
 use model::{Millis, parse_duration};
 use store::{Store, StoreError};
@@ -27,7 +28,7 @@ pub struct ArchiveArgs {
     /// Disk space for the parts of the archive that queries have downloaded.
     #[arg(long = "archive.cache-size", env = "PLEIADES_ARCHIVE_CACHE_SIZE", default_value = "5GB", value_parser = parse_size)]
     pub cache_size: u64,
-    /// Continue the archive of a cluster that is lost. That cluster, should it still run, stops writing to it.
+    /// Take the archive over from another cluster, once at the start. That cluster, should it still run, stops writing to it.
     #[arg(
         long = "archive.adopt",
         env = "PLEIADES_ARCHIVE_ADOPT",
@@ -67,6 +68,8 @@ fn parse_interval(text: &str) -> Result<Millis, String> {
 #[derive(Clone)]
 pub struct ArchiveSettings {
     pub(crate) url: String,
+    /// An open bucket that takes the place of the one at the URL.
+    pub bucket: Option<Bucket>,
     pub(crate) cache_bytes: u64,
     pub(crate) adopts: bool,
     pub(crate) is_read_only: bool,
@@ -82,6 +85,7 @@ impl ArchiveArgs {
     pub fn settings(self, data_dir: &Path, open_store: OpenStore) -> Option<ArchiveSettings> {
         Some(ArchiveSettings {
             url: self.url.filter(|url| !url.is_empty())?,
+            bucket: None,
             cache_bytes: self.cache_size,
             adopts: self.adopt,
             is_read_only: self.read_only,

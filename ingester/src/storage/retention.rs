@@ -85,7 +85,7 @@ impl Announcer {
     }
 }
 
-fn utc(time: Timestamp) -> impl std::fmt::Display {
+pub(crate) fn utc(time: Timestamp) -> impl std::fmt::Display {
     let time = chrono::DateTime::from_timestamp_millis(time.as_millis());
     time.unwrap_or_default().format("%Y-%m-%dT%H:%M:%SZ")
 }

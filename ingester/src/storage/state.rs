@@ -28,6 +28,7 @@ const SHARDS: &[u8] = b"shards";
 const COVERAGE: &[u8] = b"coverage";
 const CHECKPOINT: &[u8] = b"checkpoint";
 const SCRUBBING: &[u8] = b"scrubbing";
+const ARCHIVE: &[u8] = b"archive";
 /// The prefix of the keys of targets.
 const TARGET: &[u8] = b"target/";
 /// The prefix of the keys of the positions of remote write.
@@ -58,6 +59,8 @@ pub(crate) struct SavedState {
     pub(crate) checkpoint: Checkpoint,
     /// The encoded progress of scrubbing, or nothing.
     pub(crate) scrubbing: Vec<u8>,
+    /// The encoded [`archive::DiskRecord`].
+    pub(crate) archive: Option<Vec<u8>>,
     /// An upsert for each target.
     pub(crate) targets: Vec<TargetChange>,
     /// The times before which no replica scrapes the targets that were new when they were saved.
@@ -117,6 +120,7 @@ impl StateStore {
             },
             checkpoint,
             scrubbing: store.get(FAMILY, SCRUBBING)?.unwrap_or_default(),
+            archive: store.get(FAMILY, ARCHIVE)?,
             targets: Vec::new(),
             starts: BTreeMap::new(),
             ends: removals::ends(&*store)?,
@@ -161,10 +165,12 @@ impl StateStore {
         self.store.write(batch)
     }
 
-    /// Forgets the cluster, and all that holds only there: the number, the targets and the coverage.
+    /// Forgets the cluster, and all that holds only there: the number, the targets, the coverage and the archive.
     pub(crate) fn forget_cluster(&self) -> Result<(), StoreError> {
         let mut batch = Batch::new();
-        for key in [IDENTITY, CLUSTER, NODE, SHARDS, COVERAGE, CHECKPOINT] {
+        for key in [
+            IDENTITY, CLUSTER, NODE, SHARDS, COVERAGE, CHECKPOINT, ARCHIVE,
+        ] {
             batch.delete(FAMILY, key);
         }
         batch.delete_range(FAMILY, KeyRange::prefix(TARGET));
@@ -173,6 +179,13 @@ impl StateStore {
 
     pub(crate) fn save_scrubbing(&self, progress: Vec<u8>) -> Result<(), StoreError> {
         self.put(SCRUBBING, progress)
+    }
+
+    /// Saves an encoded [`archive::DiskRecord`] durably.
+    pub(crate) fn save_archive(&self, record: Vec<u8>) -> Result<(), StoreError> {
+        let mut batch = Batch::new();
+        batch.put(FAMILY, ARCHIVE, record);
+        self.store.write_synced(batch)
     }
 
     /// Saves the configuration.

@@ -1,21 +1,14 @@
-//! `pleiades archive`: what the archive of a running installation has, and whether the objects of a bucket are intact.
-use std::time::Duration;
+//! `pleiades archive`: shows and flushes the archive of a running installation, and checks the objects of a bucket.
+mod verify;
 
-use anyhow::{Context as _, bail, ensure};
-use archive::{Access, Bucket, Catalog, Error, Pack};
+use anyhow::ensure;
 use clap::Subcommand;
-use futures::{StreamExt as _, stream};
 use indicatif::{HumanBytes, HumanCount};
 use model::{Millis, format_duration};
-use querier::answers::{Archive, ArchiveContents};
+use querier::answers::{Archive, ArchiveContents, ArchiveFlush};
 use serde::Deserialize as _;
 
-use crate::{api::Api, client::ClientArgs, print, progress::Progress};
-
-/// For how long a failed request is repeated.
-const PATIENCE: Duration = Duration::from_secs(60);
-/// The number of packs that are read at once.
-const CONCURRENCY: usize = 4;
+use crate::{api::Api, client::ClientArgs, print};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum Command {
@@ -27,19 +20,43 @@ pub(crate) enum Command {
         #[command(flatten)]
         client: ClientArgs,
     },
-    /// Download every pack, and compare it with its checksum. Needs no running Pleiades, and writes nothing.
+    /// Pack all that the archive lacks, also the current hour, as before a planned end. Needs --web.enable-admin-api.
+    Flush {
+        /// A querier, or `pleiades all`.
+        #[arg(long, default_value = "http://localhost:9090")]
+        url: String,
+        #[command(flatten)]
+        client: ClientArgs,
+    },
+    /// Download every pack, and compare it with the checksum in its receipt. Needs no running Pleiades.
     Verify {
         /// The value of --archive.url. Credentials come from the environment.
         #[arg(env = "PLEIADES_ARCHIVE_URL")]
         url: String,
+        /// Write a receipt for each pack that has lost its own. It names no holes, and all stored deletions apply to the pack.
+        #[arg(long)]
+        write_receipts: bool,
     },
 }
 
 pub(crate) async fn run(command: Command) -> anyhow::Result<()> {
     match command {
         Command::Status { url, client } => status(&Api::new(&client, &url)?).await,
-        Command::Verify { url } => verify(&url).await,
+        Command::Flush { url, client } => flush(&Api::new(&client, &url)?).await,
+        Command::Verify {
+            url,
+            write_receipts,
+        } => verify::run(&url, write_receipts).await,
     }
+}
+
+async fn flush(api: &Api) -> anyhow::Result<()> {
+    let answer = api.call("admin/archive/flush", Some(String::new())).await?;
+    let ArchiveFlush { until } = ArchiveFlush::deserialize(&answer["data"])?;
+    print(&format!(
+        "The archive has all that the disks have before {until}."
+    ));
+    Ok(())
 }
 
 async fn status(api: &Api) -> anyhow::Result<()> {
@@ -53,12 +70,17 @@ async fn status(api: &Api) -> anyhow::Result<()> {
     } else {
         ""
     };
+    let none = if archive.errors.is_empty() {
+        "none yet"
+    } else {
+        "unknown"
+    };
     let mut lines = vec![format!("archive   {}{mode}", archive.url)];
     lines.extend(
         archive
             .contents
             .as_ref()
-            .map_or_else(|| vec!["packs     none yet".to_owned()], describe),
+            .map_or_else(|| vec![format!("packs     {none}")], describe),
     );
     lines.extend((archive.pending_days > 0).then(|| {
         format!(
@@ -66,6 +88,10 @@ async fn status(api: &Api) -> anyhow::Result<()> {
             archive.pending_days
         )
     }));
+    lines.extend(
+        (archive.pending_deletions > 0)
+            .then(|| format!("pending   {} deletions", archive.pending_deletions)),
+    );
     lines.extend(
         archive
             .errors
@@ -124,66 +150,4 @@ fn describe(contents: &ArchiveContents) -> Vec<String> {
         ));
     }
     lines
-}
-
-async fn verify(url: &str) -> anyhow::Result<()> {
-    let bucket = &Bucket::open(url, Access::Read, PATIENCE).await?;
-    let catalog = Catalog::list(bucket, &Catalog::default()).await?;
-    ensure!(
-        catalog.start().is_some(),
-        "{url} has no archive: name the value of --archive.url"
-    );
-    let (packs, progress) = (Vec::from_iter(catalog.all_current()), Progress::default());
-    let n_bytes = packs.iter().map(|pack| pack.receipt.bytes).sum();
-    progress.begin(n_bytes);
-    let check = async |pack: &Pack| {
-        let checked = match pack.receipt.bytes {
-            0 => Err(Error::Damaged {
-                name: pack.name.receipt(),
-                why: "it is no receipt".to_owned(),
-            }),
-            _ => archive::verify(bucket, pack.name, &pack.receipt).await,
-        };
-        progress.advance(pack.receipt.bytes);
-        checked
-    };
-    let (mut results, mut n_damaged) = (
-        stream::iter(&packs)
-            .map(|pack| check(pack))
-            .buffered(CONCURRENCY),
-        0,
-    );
-    while let Some(result) = results.next().await {
-        match result {
-            Ok(()) => {}
-            Err(error @ (Error::NotFound(_) | Error::Damaged { .. })) => {
-                progress.note(&error.to_string());
-                n_damaged += 1;
-            }
-            Err(error) => return Err(error).context("not all packs were checked"),
-        }
-    }
-    progress.finish();
-    // All time counts, since no disks are known.
-    let summary = catalog.summary(model::Timestamp::MIN, model::Timestamp::MAX);
-    for (time, shards) in summary.holes.pieces() {
-        let (from, until) = (crate::time::date(time.start), crate::time::date(time.end));
-        print(&format!(
-            "The archive lacks {} shards from {from} to {until}.",
-            shards.len()
-        ));
-    }
-    if n_damaged > 0 {
-        bail!(
-            "{n_damaged} of {} packs cannot be read. Put intact copies in their places, or delete them from packs/: days that are still on the disks are then packed again",
-            packs.len()
-        );
-    }
-    print(&format!(
-        "All {} packs are intact: {} samples in {}.",
-        packs.len(),
-        HumanCount(summary.n_samples),
-        HumanBytes(n_bytes)
-    ));
-    Ok(())
 }

@@ -1,5 +1,7 @@
 //! History and the backup in a bucket.
+mod failures;
 mod history;
+mod procedures;
 mod recovery;
 mod release;
 mod s3;

@@ -14,8 +14,11 @@ pub struct Archive {
     /// Absent until the bucket is listed and has a pack.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub contents: Option<ArchiveContents>,
-    /// The most days that an ingester keeps because their packs are due and not written yet.
+    /// The most days of which an ingester has samples that the bucket lacks, although their packs are due.
     pub pending_days: u32,
+    /// The deletions that only the cluster or only the bucket has so far.
+    #[serde(default)]
+    pub pending_deletions: u32,
     /// What keeps ingesters from reading or writing it.
     pub errors: Vec<ArchiveError>,
 }
@@ -31,7 +34,7 @@ pub struct ArchiveContents {
     pub packs: u64,
     pub bytes: u64,
     pub samples: u64,
-    /// The objects that are gone, or have a wrong size.
+    /// The packs and receipts that are gone or cannot be read.
     pub absent_packs: Vec<String>,
     pub holes: Vec<ArchiveHole>,
     /// What retention by selector has yet to remove.
@@ -67,4 +70,11 @@ pub struct ArchiveRemoval {
 pub struct ArchiveError {
     pub ingester: String,
     pub error: String,
+}
+
+/// The result of a flush.
+#[derive(Debug, Deserialize, JsonSchema, Serialize)]
+pub struct ArchiveFlush {
+    /// The bucket has the samples before this time, by RFC 3339.
+    pub until: String,
 }

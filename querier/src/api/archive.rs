@@ -1,15 +1,18 @@
-//! `/status/archive`: what the archive has, and what keeps it from working. Not part of Prometheus' API.
+//! The status of the archive, and its flush. Not part of Prometheus' API.
 use std::sync::Arc;
 
 use axum::extract::State;
 use cluster::IngesterClient;
 use coverage::{ShardSet, ShardTimes};
-use model::{Millis, N_SHARDS, TimeRange, Timestamp, format_duration};
+use model::{Millis, N_SHARDS, NodeId, TimeRange, Timestamp, format_duration};
 use proto::v1;
+use tonic::Code;
 
-use super::{Answered, Api, Reply};
+use super::{Answered, Api, ApiError, Reply, admin};
 use crate::{
-    answers::{Archive, ArchiveContents, ArchiveError, ArchiveHole, ArchiveRemoval, Number},
+    answers::{
+        Archive, ArchiveContents, ArchiveError, ArchiveFlush, ArchiveHole, ArchiveRemoval, Number,
+    },
     read::{Purpose, explain::id_of},
     times::rfc3339,
 };
@@ -18,11 +21,14 @@ pub(super) async fn status(State(api): State<Arc<Api>>) -> Answered {
     let (engine, now) = (&api.engine, api.engine.components.clock.now());
     let asked = (engine.reader)
         .ask(
-            TimeRange::at(now),
+            TimeRange::between(Timestamp::default(), now),
             Purpose::State,
             IngesterClient::archive_status,
         )
         .await?;
+    let silent = asked
+        .warning()
+        .filter(|_| asked.missing.is_some_and(|missing| !missing.is_lost));
     let all = asked
         .answers
         .iter()
@@ -31,7 +37,7 @@ pub(super) async fn status(State(api): State<Arc<Api>>) -> Answered {
         .clone()
         .max_by_key(|one| (one.time.map(|time| time.end_millis), one.n_packs))
     else {
-        return Ok(Reply::typed(&Archive::default()).with_warnings(asked.warning()));
+        return Ok(Reply::typed(&Archive::default()).with_warnings(silent));
     };
     let (cluster, mut errors) = (engine.cluster()?, Vec::new());
     for (node, status) in &asked.answers {
@@ -51,14 +57,53 @@ pub(super) async fn status(State(api): State<Arc<Api>>) -> Answered {
             error,
         }));
     }
+    errors.extend(asked.failures.iter().filter(|_| silent.is_some()).map(|failure| ArchiveError {
+        ingester: failure.member.clone(),
+        error: "it does not answer, and may have samples that neither the bucket nor another disk has".to_owned(),
+    }));
     let archive = Archive {
         url: newest.url.clone(),
         read_only: newest.is_read_only,
         contents: contents(newest, now),
+        pending_deletions: all
+            .clone()
+            .map(|one| one.n_pending_deletions)
+            .max()
+            .unwrap_or(0),
         pending_days: all.map(|one| one.n_pending_days).max().unwrap_or(0),
         errors,
     };
-    Ok(Reply::typed(&archive).with_warnings(asked.warning()))
+    Ok(Reply::typed(&archive).with_warnings(silent))
+}
+
+/// Has one ingester pack all that the cluster has. That may take longer than any query.
+pub(super) async fn flush(State(api): State<Arc<Api>>) -> Answered {
+    admin::enabled(&api)?;
+    let failed = |why: &str| ApiError::unavailable(format!("the archive was not flushed: {why}"));
+    let cluster = api.engine.cluster()?;
+    let member = cluster
+        .members_of(v1::Role::Ingester)
+        .next()
+        .ok_or_else(|| failed("there is no ingester"))?;
+    let client = api
+        .engine
+        .reader
+        .ingesters
+        .client_of(&cluster, NodeId(member.node));
+    let flushed = client
+        .map_err(|error| failed(&error.to_string()))?
+        .flush_archive()
+        .await;
+    let until = flushed.map_err(|status| match status.code() {
+        Code::Unimplemented => failed(&format!(
+            "{} has no --archive.url, only reads the archive, or needs an upgrade",
+            member.id
+        )),
+        _ => failed(&format!("{}: {}", member.id, status.message())),
+    })?;
+    Ok(Reply::typed(&ArchiveFlush {
+        until: rfc3339(until),
+    }))
 }
 
 /// Returns the start of `time`, and the instant after it.

@@ -172,7 +172,8 @@ pub(super) async fn collect<T: Entry>(
     );
     if let Some(tiers) = reader
         .tiers_for(&asked, range)
-        .filter(|_| range.start() > Timestamp::MIN)
+        // A reader of an archive has little else to list.
+        .filter(|tiers| range.start() > Timestamp::MIN || tiers.is_read_only)
     {
         let take = |texts: Vec<String>| {
             let mut batch = Vec::from_iter(texts.into_iter().filter_map(T::of_text));

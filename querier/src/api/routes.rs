@@ -167,6 +167,7 @@ pub(super) fn all() -> Vec<Route> {
         route(Admin, ACTION, "/api/v1/admin/tsdb/clean_tombstones", admin::clean_tombstones, "Frees the space of deleted samples.").returns(""),
         route(Admin, POST, "/api/v1/admin/tsdb/backfill", backfill::backfill, "Stores what recording rules would have recorded.").takes("rules[] file[] start! end progress").answers::<answers::Backfill>(),
         route(Admin, POST, "/api/v1/admin/tsdb/import", import::import, "Stores a request of remote write 2.0 as history, where the series have no samples of their own.").answers::<answers::Import>(),
+        route(Admin, POST, "/api/v1/admin/archive/flush", archive::flush, "Packs all that the archive lacks, also the current hour, and answers when the bucket has it.").answers::<answers::ArchiveFlush>(),
         route(Admin, ACTION, "/api/v1/admin/tsdb/snapshot", admin::snapshot, "Takes a snapshot on each ingester."),
         route(Login, GET, "/api/v1/status/buildinfo", status::build_info, "Returns the version."),
         route(Read, GET, "/api/v1/status/cardinality", cardinality::cardinality, "Counts series and bytes by the values of a label.")

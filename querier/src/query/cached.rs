@@ -119,6 +119,7 @@ impl Execution<'_> {
             explanation: None,
             complete_series: None,
             is_complete: true,
+            awaits_data: false,
             sources: None,
         }
     }

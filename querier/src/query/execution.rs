@@ -120,6 +120,7 @@ impl Execution<'_> {
             .as_ref()
             .is_some_and(|foreign| !foreign.warnings.is_empty());
         let is_complete = incomplete.is_none() && !has_failed_source;
+        let awaits_data = has_failed_source || incomplete.as_ref().is_some_and(|one| !one.is_lost);
         explanation.gaps.retain(|_| !is_complete);
         let mut warnings = annotations.warnings(&query.text);
         warnings.extend(incomplete.map(|incomplete| incomplete.text));
@@ -143,6 +144,7 @@ impl Execution<'_> {
             explanation: query.is_explained.then_some(explanation),
             complete_series,
             is_complete,
+            awaits_data,
             sources: sources.filter(|_| !is_small),
         })
     }

@@ -117,6 +117,7 @@ impl Answer {
             .or(next.complete_series)
             .map(|_| Vec::new());
         self.is_complete &= next.is_complete;
+        self.awaits_data |= next.awaits_data;
         self.sources = self
             .sources
             .take()

@@ -25,6 +25,8 @@ pub(crate) struct FromArchive {
     pub(crate) report: ArchiveReport,
     /// Why it could not be read at all.
     pub(super) failure: Option<String>,
+    /// Whether the asker should try again rather than do without the samples.
+    pub(super) is_awaited: bool,
 }
 
 impl FromArchive {
@@ -46,24 +48,28 @@ impl FromArchive {
         })
     }
 
-    /// Returns the outcome of a `failure` for a read that needed the archive before `until`.
-    fn failed(failure: String, range: TimeRange, until: Timestamp) -> Self {
-        let time = range.start().min(until - model::Millis::new(1))..until;
+    /// Returns the outcome of a `failure` for a read of `range`.
+    fn failed(failure: String, range: TimeRange, tiers: &Tiers, purpose: Purpose) -> Self {
+        let until = Some(tiers.until).filter(|until| range.start() < *until);
+        let time = range.start()..until.unwrap_or(tiers.on_disks_since());
         let report = ArchiveReport {
             lacking: ShardTimes::of(coverage::ShardSet::ALL, time),
             ..ArchiveReport::default()
         };
         let failure = Some(failure);
-        Self { report, failure }
+        // After a recovery, nearly all rules reach into the archive. Alerting must not depend on the bucket for that.
+        let is_awaited = !(matches!(purpose, Purpose::Rule) && tiers.is_within_retention(range));
+        Self {
+            report,
+            failure,
+            is_awaited,
+        }
     }
 
     /// Removes what the disks have from what it lacks.
     fn beside(mut self, tiers: &Tiers) -> Self {
         if self.failure.is_none() {
-            self.report.lacking = self
-                .report
-                .lacking
-                .within(Timestamp::MIN..tiers.dropped_until);
+            self.report.lacking = tiers.off_disks(&self.report.lacking);
         }
         self
     }
@@ -114,13 +120,17 @@ impl Reader {
                     let (response, outcome) = self
                         .read_archive(&request, range, tiers, Timestamp::MAX, true)
                         .await?;
-                    // The disks may have some of what it lacks.
-                    if outcome
-                        .report
-                        .lacking
-                        .within(tiers.dropped_until..Timestamp::MAX)
-                        .is_empty()
-                    {
+                    let lacking_until = match outcome.failure {
+                        Some(_) => Some(range.end() + model::Millis::new(1)),
+                        None => outcome
+                            .report
+                            .lacking
+                            .pieces()
+                            .map(|(time, _)| time.end)
+                            .max(),
+                    };
+                    // Otherwise, the disks may have some of what it lacks.
+                    if lacking_until <= Some(tiers.dropped_until) {
                         return Ok(self.as_whole(response, outcome, &cluster, asked));
                     }
                 }
@@ -225,7 +235,7 @@ impl Reader {
                 response,
                 FromArchive {
                     report,
-                    failure: None,
+                    ..FromArchive::default()
                 },
             ),
             Err(failure) => {
@@ -239,11 +249,7 @@ impl Reader {
                 }
                 (
                     response,
-                    FromArchive::failed(
-                        failure,
-                        range,
-                        before.min(range.end() + model::Millis::new(1)),
-                    ),
+                    FromArchive::failed(failure, range, tiers, request.purpose),
                 )
             }
         })
@@ -309,7 +315,7 @@ impl Reader {
                     .for_each(|report| all.report.add(report));
                 all.beside(tiers)
             }
-            Err(failure) => FromArchive::failed(failure, query.range, tiers.until),
+            Err(failure) => FromArchive::failed(failure, query.range, tiers, Purpose::Query),
         })
     }
 }

@@ -188,6 +188,7 @@ mod tests {
                 beginning: Beginning {
                     first_kept: Some(at(hour * HOUR)),
                     archived: first_archived.map(|first| coverage::Archived {
+                        foreign: None,
                         first: at(first * HOUR),
                         until: at(hour * HOUR),
                         early_pending: None,

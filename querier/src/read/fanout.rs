@@ -258,7 +258,7 @@ impl Ingesters {
             .collect()
     }
 
-    pub(super) fn client_of(
+    pub(crate) fn client_of(
         &self,
         cluster: &Cluster,
         node: NodeId,

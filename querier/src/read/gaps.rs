@@ -74,7 +74,7 @@ impl Gaps {
         else {
             return of_disks;
         };
-        let is_lost = archive.failure.is_none();
+        let is_lost = !archive.is_awaited;
         Some(match of_disks {
             Some(other) => Incomplete {
                 text: format!("{}; {text}", other.text),
@@ -142,6 +142,7 @@ impl Gaps {
             if let Some(FromArchive {
                 report,
                 failure: None,
+                ..
             }) = &self.archive
             {
                 let time = range.start()..range.end() + Millis::new(1);

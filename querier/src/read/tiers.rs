@@ -1,8 +1,8 @@
 //! Where the samples of a time are: on the disks, in the archive, or in both; see `docs/internals/archive.md`.
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 
 use cluster::{ArchiveShare, Cluster};
-use coverage::{Coverage, ShardSet, missing};
+use coverage::{Coverage, ShardSet, ShardTimes, missing};
 use model::{Millis, N_SHARDS, NodeId, Shard, TimeRange, Timestamp};
 use xxhash_rust::xxh3::xxh3_64;
 
@@ -10,6 +10,7 @@ use xxhash_rust::xxh3::xxh3_64;
 const MAX_AHEAD: Millis = Millis::from_seconds(601);
 /// How much earlier it may be.
 const MAX_AGE: Millis = Millis::from_seconds(3600);
+const HOUR: Millis = Millis::from_seconds(3600);
 /// The steps of a long query are evaluated in pieces of this length. The same ingester reads a piece each time, and has it in its cache.
 pub(crate) const PIECE: Millis = Millis::from_seconds(16 * 86_400);
 
@@ -20,7 +21,13 @@ pub(crate) struct Tiers {
     first: Timestamp,
     /// The disks may have dropped earlier slots, or never had them.
     pub(super) dropped_until: Timestamp,
-    /// The same, or the end of what lost disks had.
+    /// The part of that time which retention has taken, rather than an accident.
+    expired_until: Timestamp,
+    /// The end of the dropped time, or of what lost disks had.
+    lost_until: Timestamp,
+    /// Later slots of which the archive has rows from other disks.
+    foreign: Option<TimeRange>,
+    /// The end of all these times.
     pub(super) until: Timestamp,
     /// The slots of which a disk may have more than the archive.
     pending: Vec<TimeRange>,
@@ -31,6 +38,8 @@ pub(crate) struct Tiers {
     readers: Vec<NodeId>,
     /// Whether all ingesters keep what the archive lacks.
     pub(crate) keeps_all: bool,
+    /// Whether the ingesters only read the archive.
+    pub(crate) is_read_only: bool,
 }
 
 impl Tiers {
@@ -46,22 +55,36 @@ impl Tiers {
         let mut tiers = Self {
             first: Timestamp::MAX,
             dropped_until: Timestamp::MIN,
+            expired_until: Timestamp::MIN,
+            lost_until: Timestamp::MIN,
+            foreign: None,
             until: Timestamp::MIN,
             pending: Vec::new(),
             full: Vec::new(),
             n_partitions: 1,
             readers: Vec::new(),
             keeps_all: true,
+            is_read_only: true,
         };
         let since = |start| TimeRange::between(start, Timestamp::MAX);
         for (node, Coverage { beginning, .. }) in coverages {
             tiers.dropped_until = tiers.dropped_until.max(beginning.dropped_until);
+            tiers.expired_until = tiers
+                .expired_until
+                .max(beginning.dropped_until)
+                .max(beginning.expired().end);
             let Some(archived) = beginning.archived else {
                 tiers.pending.extend(beginning.first_day.map(since));
                 tiers.dropped_until = tiers.dropped_until.max(beginning.expired().end);
                 tiers.keeps_all = false;
                 continue;
             };
+            tiers.foreign = tiers
+                .foreign
+                .into_iter()
+                .chain(archived.foreign)
+                .reduce(TimeRange::union);
+            tiers.is_read_only &= archived.is_read_only;
             tiers.first = tiers.first.min(archived.first);
             tiers.dropped_until = tiers.dropped_until.max(archived.until);
             tiers.pending.extend(
@@ -83,21 +106,22 @@ impl Tiers {
                 .dropped_until
                 .max(Timestamp::from_millis(cluster.seen().cluster));
         }
-        tiers.until = tiers.dropped_until;
+        tiers.lost_until = tiers.dropped_until;
         if cluster.lifetimes.iter().any(|member| member.is_lost) {
             let lost = missing(Timestamp::MIN..now, coverages, &cluster.lifetimes).lost;
-            tiers.until = lost
+            tiers.lost_until = lost
                 .pieces()
                 .map(|(time, _)| time.end)
-                .fold(tiers.until, Timestamp::max);
+                .fold(tiers.lost_until, Timestamp::max);
         }
+        tiers.until = tiers.foreign_slots().end.max(tiers.lost_until);
         Some(tiers)
     }
 
     /// Returns the time from which on the disks have all samples of the archive.
     pub(crate) fn on_disks_since(&self) -> Timestamp {
         if self.first < self.until {
-            self.until + MAX_AHEAD
+            end_of_samples(self.until)
         } else {
             Timestamp::MIN
         }
@@ -105,7 +129,32 @@ impl Tiers {
 
     /// Returns true if the archive may have samples in `range` that the disks lack.
     pub(crate) fn needs_archive(&self, range: TimeRange) -> bool {
-        range.start() < self.on_disks_since() && self.first <= range.end() + MAX_AGE
+        [self.first..self.lost_until, self.foreign_slots()]
+            .iter()
+            .any(|slots| {
+                !slots.is_empty()
+                    && range.start() < end_of_samples(slots.end)
+                    && slots.start <= range.end() + MAX_AGE
+            })
+    }
+
+    /// Returns true if the disks would have all of `range`, had they not been lost or restored.
+    pub(super) fn is_within_retention(&self, range: TimeRange) -> bool {
+        range.start() >= self.expired_until
+    }
+
+    /// Returns the part of `pairs` for which the coverage of the disks does not stand.
+    pub(super) fn off_disks(&self, pairs: &ShardTimes) -> ShardTimes {
+        pairs
+            .within(Timestamp::MIN..self.dropped_until)
+            .union(&pairs.within(self.foreign_slots()))
+    }
+
+    fn foreign_slots(&self) -> Range<Timestamp> {
+        self.foreign
+            .map_or(Timestamp::MIN..Timestamp::MIN, |slots| {
+                slots.start()..slots.end() + Millis::new(1)
+            })
     }
 
     /// Iterates over the times of which the disks may have samples that the archive lacks.
@@ -160,6 +209,17 @@ impl Tiers {
     }
 }
 
+/// Returns the end of the archived samples whose slots are before `border`.
+///
+/// Days and packs end at full hours. Any other border is the end of a recovery, and the rows just before it are in no pack.
+fn end_of_samples(border: Timestamp) -> Timestamp {
+    if border.as_millis() % HOUR.as_millis() == 0 {
+        border + MAX_AHEAD
+    } else {
+        border
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use coverage::{Archived, Beginning};
@@ -174,6 +234,7 @@ mod tests {
         let archived = Archived {
             first: at(10 * DAY),
             until: at(20 * DAY),
+            foreign: None,
             early_pending: Some(range(12 * DAY, 14 * DAY - 1)),
             pending_since: at(30 * DAY),
             n_partitions: 8,
@@ -217,6 +278,25 @@ mod tests {
         assert_eq!(
             [days(11, 11), days(13, 13), days(21, 21)].map(|one| tiers.is_full_for(one)),
             [true, false, false]
+        );
+    }
+
+    #[test]
+    fn the_times_before_a_snapshot_and_after_its_restore_need_no_bucket() {
+        let restored = 27 * DAY + 1000;
+        let tiers = Tiers {
+            foreign: Some(range(25 * DAY, restored - 1)),
+            ..tiers(None)
+        };
+        let ranges = [
+            range(21 * DAY, 24 * DAY),
+            range(24 * DAY, 26 * DAY),
+            range(restored - 1, 28 * DAY),
+            range(restored, 28 * DAY),
+        ];
+        assert_eq!(
+            ranges.map(|one| tiers.needs_archive(one)),
+            [false, true, true, false]
         );
     }
 

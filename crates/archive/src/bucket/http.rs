@@ -1,9 +1,9 @@
 //! Lets `object_store` use the HTTP client of this program.
-use std::{fmt, sync::Arc};
+use std::{fmt, io, sync::Arc, time::Duration};
 
 use http_body_util::BodyExt as _;
 use object_store::{
-    ClientOptions,
+    ClientConfigKey, ClientOptions,
     client::{
         HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse,
         HttpResponseBody, HttpService,
@@ -12,6 +12,27 @@ use object_store::{
 use tokio::time::timeout;
 
 use super::SILENCE;
+
+/// An upload gets the time that it needs at this number of bytes a second, since buffers on the way hide its progress …
+const MIN_UPLOAD_RATE: u64 = 4000;
+/// … but no more than this, so that a server which hangs is noticed.
+const MAX_UPLOAD_TIME: Duration = Duration::from_secs(15 * 60);
+
+/// Logs the variables that are meant for the HTTP client of `object_store`.
+pub(super) fn warn_of_ignored_variables() {
+    for (name, _) in std::env::vars_os() {
+        let variable = name.to_string_lossy();
+        if let Some(("AWS" | "AZURE" | "GOOGLE", key)) = variable.split_once('_')
+            && let Ok(key) = key.to_lowercase().parse::<ClientConfigKey>()
+            && !matches!(
+                key,
+                ClientConfigKey::AllowHttp | ClientConfigKey::DefaultContentType
+            )
+        {
+            tracing::warn!(%variable, "this variable has no effect on buckets; for a proxy, set HTTPS_PROXY");
+        }
+    }
+}
 
 #[derive(Clone)]
 pub(super) struct Http(pub(super) Arc<fetch::Client>);
@@ -33,14 +54,42 @@ impl HttpService for Http {
     async fn call(&self, request: HttpRequest) -> Result<HttpResponse, HttpError> {
         let (head, body) = request.into_parts();
         let request = http::Request::from_parts(head, body.collect().await?.to_bytes());
-        let response = timeout(SILENCE, self.0.send(request))
-            .await
-            .map_err(|error| HttpError::new(HttpErrorKind::Timeout, error))?;
-        let response = response.map_err(|error| HttpError::new(HttpErrorKind::Request, error))?;
-        Ok(response.map(|body| {
-            HttpResponseBody::new(
-                body.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error)),
+        let mut parameters = request.uri().query().unwrap_or_default().split('&');
+        let is_listing = parameters.any(|one| ["list-type=2", "comp=list"].contains(&one));
+        let upload = Duration::from_secs(request.body().len() as u64 / MIN_UPLOAD_RATE);
+        let limit = SILENCE + upload.min(MAX_UPLOAD_TIME);
+        let silent = |_| {
+            error(
+                HttpErrorKind::Timeout,
+                &format!("no answer for {} s", limit.as_secs()),
             )
-        }))
+        };
+        let response = timeout(limit, self.0.send(request)).await.map_err(silent)?;
+        let response = response.map_err(|error| HttpError::new(HttpErrorKind::Request, error))?;
+        let (head, body) = response.into_parts();
+        let body = body.map_err(|error| HttpError::new(HttpErrorKind::Interrupted, error));
+        if !is_listing || !head.status.is_success() {
+            return Ok(HttpResponse::from_parts(head, HttpResponseBody::new(body)));
+        }
+        let page = timeout(limit, body.collect())
+            .await
+            .map_err(silent)??
+            .to_bytes();
+        let start = String::from_utf8_lossy(&page[..page.len().min(1024)]);
+        // `object_store` would take any other document for an empty bucket.
+        if !["ListBucket", "ListObjects", "EnumerationResults"]
+            .iter()
+            .any(|root| start.contains(root))
+        {
+            return Err(error(
+                HttpErrorKind::Decode,
+                "the answer is no listing of a bucket; check the endpoint and any proxy",
+            ));
+        }
+        Ok(HttpResponse::from_parts(head, page.into()))
     }
+}
+
+fn error(kind: HttpErrorKind, text: &str) -> HttpError {
+    HttpError::new(kind, io::Error::other(text.to_owned()))
 }

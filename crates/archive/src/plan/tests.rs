@@ -5,7 +5,7 @@ use expect_test::{Expect, expect};
 use model::{Deletion, Matcher, TimeRange};
 
 use super::*;
-use crate::{DeletionId, HOUR, Owner, PackName, Policy, Receipt};
+use crate::{Claimant, DiskRecord, Error, HOUR, Owner, Policy, Receipt, Refusal};
 
 /// Returns the time `hours` after the start of day 0.
 fn at(hours: i64) -> Timestamp {
@@ -18,6 +18,13 @@ fn pack(name: &str, id: u64, written: i64, inputs: &[&Pack]) -> Pack {
     let mut receipt = Receipt {
         bytes: 100,
         samples: 10,
+        checksum: "sum".to_owned(),
+        checked: Some(
+            inputs
+                .iter()
+                .map(|pack| (pack.name, pack.receipt.checksum.clone()))
+                .collect(),
+        ),
         inputs: inputs.iter().map(|pack| pack.name).collect(),
         ..Receipt::default()
     };
@@ -25,7 +32,8 @@ fn pack(name: &str, id: u64, written: i64, inputs: &[&Pack]) -> Pack {
     Pack {
         name,
         receipt: Arc::new(receipt),
-        is_present: true,
+        condition: Condition::Intact,
+        is_hidden: false,
         written: at(written),
         replaced: None,
     }
@@ -33,7 +41,7 @@ fn pack(name: &str, id: u64, written: i64, inputs: &[&Pack]) -> Pack {
 
 fn gone(pack: &Pack) -> Pack {
     Pack {
-        is_present: false,
+        condition: Condition::Gone,
         ..pack.clone()
     }
 }
@@ -45,6 +53,8 @@ fn catalog(now: i64, packs: &[&Pack]) -> Catalog {
             number: 1,
             cluster: 1,
             since: at(0),
+            founder: true,
+            ..Owner::default()
         }],
         newest: at(now),
         ..Catalog::default()
@@ -53,20 +63,20 @@ fn catalog(now: i64, packs: &[&Pack]) -> Catalog {
 }
 
 fn pending(day: i64, number: u64, n_bytes: u64) -> Disks {
-    let day_of_disk = PendingDay {
+    let day_of_disk = PendingSpan {
         numbers: [(1, number)].into(),
         n_bytes,
         is_busy: false,
     };
     Disks {
-        until: Timestamp::MIN,
-        pending: [(day, day_of_disk)].into(),
+        pending: [(Span::of_day(day), day_of_disk)].into(),
+        ..Disks::default()
     }
 }
 
 fn dropped(until: i64) -> Disks {
     Disks {
-        until: at(until),
+        border: Border::new(at(0), at(until), None),
         ..Disks::default()
     }
 }
@@ -142,14 +152,16 @@ fn packs_of_times_that_had_not_ended_stand_for_no_hour_and_are_replaced_by_no_sh
 fn a_day_is_packed_again_for_writes_and_for_a_pack_that_is_gone() {
     let day = pack("01/day_0000-ffff", 1, 27, &[]);
     let (whole, broken) = (catalog(27, &[&day]), catalog(27, &[&gone(&day)]));
-    assert!(whole.has_disk(0, 1, 7) && !whole.has_disk(0, 1, 8) && !broken.has_disk(0, 1, 7));
+    let has =
+        |catalog: &Catalog, number| catalog.has_disk(day.name.span, Partition::ALL, 1, number);
+    assert!(has(&whole, 7) && !has(&whole, 8) && !has(&broken, 7));
     let mut written = pending(0, 8, 1);
     check(&whole, &written, at(27), &expect!["2 hours; Disks 0/0"]);
-    written.pending.get_mut(&0).unwrap().is_busy = true;
+    written.pending.get_mut(&day.name.span).unwrap().is_busy = true;
     check(&whole, &written, at(27), &expect!["2 hours; "]);
     check(
         &broken,
-        &Disks::default(),
+        &pending(0, 7, 1),
         at(27),
         &expect!["2 hours; Disks 0/0"],
     );
@@ -177,13 +189,13 @@ fn a_pack_is_replaced_only_when_its_successors_have_all_its_shards() {
         at(27),
         &expect!["4 hours; Joining 0/8000"],
     );
-    assert_eq!(garbage(&half, at(99)), [""; 0]);
+    assert_eq!(garbage(&half, at(99)), []);
     assert_eq!(
         garbage(&catalog(99, &[&old, &low, &gone(&high)]), at(99)),
-        [""; 0]
+        []
     );
     let garbage_at = |bucket, own| garbage(&catalog(bucket, &[&old, &low, &high]), at(own));
-    assert_eq!(garbage_at(54, 54), [old.name.receipt(), old.name.object()]);
+    assert_eq!(garbage_at(54, 54), [old.name]);
     assert!(garbage_at(53, 999).is_empty() && garbage_at(999, 53).is_empty());
 }
 
@@ -201,39 +213,112 @@ fn the_packs_of_two_packers_are_joined_and_inputs_go_first() {
     );
     let joined = pack("01/day_0000-ffff", 3, 28, &[&a, &b]);
     let last = pack("01/day_0000-ffff", 4, 29, &[&joined]);
-    let objects = |packs: &[&Pack]| {
-        Vec::from_iter(
-            packs
-                .iter()
-                .flat_map(|one| [one.name.receipt(), one.name.object()]),
-        )
-    };
     assert_eq!(
         garbage(&catalog(99, &[&a, &b, &joined, &last]), at(99)),
-        objects(&[&a, &b])
+        [a.name, b.name]
     );
     assert_eq!(
         garbage(&catalog(99, &[&joined, &last]), at(99)),
-        objects(&[&joined])
+        [joined.name]
     );
 }
 
 #[test]
-fn a_pack_without_a_receipt_stays_until_a_later_one_has_its_rows() {
-    let (orphan, day) = (
-        pack("01/day_0000-ffff", 1, 30, &[]),
-        pack("01/day_0000-ffff", 2, 31, &[]),
-    );
-    let garbage_beside = |packs: &[&Pack]| {
-        let mut catalog = catalog(99, packs);
-        catalog.unverified.push((orphan.name, orphan.written));
-        garbage(&catalog, at(99))
+fn a_pack_that_exists_goes_only_after_a_check() {
+    let old = pack("01/day_0000-ffff", 1, 27, &[]);
+    let bare = Pack {
+        condition: Condition::WithoutReceipt,
+        receipt: Arc::default(),
+        ..old.clone()
     };
-    assert!(
-        garbage_beside(&[]).is_empty()
-            && garbage_beside(&[&pack("01/day_0000-ffff", 2, 29, &[])]).is_empty()
+    let successor = |input: &Pack| pack("01/day_0000-ffff", 2, 28, &[input]);
+    let unchecked = |checked| {
+        let mut new = successor(&old);
+        Arc::make_mut(&mut new.receipt).checked = checked;
+        new
+    };
+    let (of_0_2, while_gone) = (unchecked(None), unchecked(Some(BTreeMap::new())));
+    // The numbers of packs that are read, that are joined, and that are deleted.
+    for (input, new, expected) in [
+        (&old, &of_0_2, (1, 2, 0)),
+        (&old, &while_gone, (2, 2, 0)),
+        (&gone(&old), &while_gone, (1, 0, 1)),
+        (&bare, &while_gone, (2, 2, 0)),
+        (&bare, &successor(&bare), (1, 0, 1)),
+        (&old, &successor(&bare), (2, 2, 0)),
+    ] {
+        let catalog = catalog(99, &[input, new]);
+        let n_joined = jobs(&catalog, &dropped(24), at(27))
+            .iter()
+            .flat_map(|job| job.inputs(&catalog))
+            .count();
+        assert_eq!(
+            (
+                catalog.all_current().count(),
+                n_joined,
+                garbage(&catalog, at(99)).len()
+            ),
+            expected,
+            "{input:?} {new:?}"
+        );
+    }
+}
+
+#[test]
+fn a_pack_that_was_not_read_is_an_input_only_if_it_is_gone_and_the_disks_make_up_for_it() {
+    let old = pack("01/day_0000-ffff", 1, 27, &[]);
+    let cold = Pack {
+        condition: Condition::Unreadable(Error::Cold(old.name.object())),
+        ..old.clone()
+    };
+    for (input, until, samples, n_inputs) in [
+        (&gone(&old), 0, 10, 1),
+        (&gone(&old), 0, 9, 0),
+        (&gone(&old), 24, 10, 0),
+        (&cold, 0, 10, 0),
+    ] {
+        let (catalog, mut receipt) = (
+            catalog(27, &[input]),
+            Receipt {
+                samples,
+                ..Receipt::default()
+            },
+        );
+        let job = jobs(&catalog, &pending(0, 8, 1), at(27)).pop().unwrap();
+        job.finish_receipt(&mut receipt, &catalog, &dropped(until));
+        assert_eq!(
+            (receipt.inputs.len(), receipt.checked),
+            (n_inputs, Some(BTreeMap::new()))
+        );
+    }
+}
+
+#[test]
+fn an_hour_is_packed_again_for_late_samples_and_after_a_flush() {
+    let (mut hour, mut late) = (pack("01/00_0000-ffff", 1, 1, &[]), pending(0, 8, 1));
+    late.pending = late
+        .pending
+        .into_values()
+        .map(|one| (hour.name.span, one))
+        .collect();
+    check(
+        &catalog(2, &[&hour]),
+        &late,
+        at(2),
+        &expect!["0 hours; Disks 0/0"],
     );
-    assert_eq!(garbage_beside(&[&day]), [orphan.name.object()]);
+    let flushed = flush(&catalog(2, &[&hour]), &late, at(2) - HOUR_DELAY);
+    assert_eq!(
+        Vec::from_iter(flushed.iter().map(Job::time)),
+        [at(0)..at(1), at(1)..at(2) - HOUR_DELAY]
+    );
+    Arc::make_mut(&mut hour.receipt).until = Some(1000);
+    check(
+        &catalog(2, &[&hour]),
+        &Disks::default(),
+        at(2),
+        &expect!["1 hours; "],
+    );
 }
 
 #[test]
@@ -249,13 +334,10 @@ fn a_deletion_reaches_only_the_packs_of_its_time_that_lack_it() {
         range: TimeRange::between(at(0), at(30)),
         committed: at(70),
     };
-    catalog.deletions.insert(
-        DeletionId {
-            owner: 1,
-            number: 1,
-        },
-        deletion,
-    );
+    let named = NamedDeletion::of(&deletion);
+    // Receipts have this name, so it must never change.
+    expect!["meta/deletion-3dd70d3a7e5f672e.json"].assert_eq(&named.object());
+    catalog.deletions.insert(named.hash.clone(), named);
     check(
         &catalog,
         &dropped(72),
@@ -299,4 +381,27 @@ fn retention_waits_for_its_delay_and_for_the_disks_and_ignores_a_jump_of_the_clo
     );
     let later = now + 2400;
     check(&with_policy(0, later), &dropped(later - 3), at(later), &all);
+}
+
+#[test]
+fn an_owner_is_put_back_beside_its_packs_but_not_beside_a_stray_one() {
+    let mut record = DiskRecord::default();
+    (record.owner, record.border.first) = (catalog(0, &[]).owners.pop(), at(0));
+    let mark = record.new_mark(1 << 20);
+    let claimant = Claimant {
+        cluster: 1,
+        adopts: false,
+        record: &record,
+        has_all_answers: true,
+        deletions: &[],
+        now: at(99),
+    };
+    let beside = |name, mark| {
+        let mut pack = pack(name, 1, 99, &[]);
+        Arc::make_mut(&mut pack.receipt).marks.insert(1, mark);
+        claimant.claim(&Catalog::default().with_packs([pack]))
+    };
+    assert_eq!(beside("01/day_0000-ffff", mark), Ok(record.owner.clone()));
+    assert_eq!(beside("01/day_0000-ffff", mark + 1), Err(Refusal::Foreign));
+    assert_eq!(beside("03/day_0000-ffff", mark), Err(Refusal::Vanished));
 }

@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use coverage::Coverage;
-use model::SeriesQuery;
+use model::{SeriesQuery, Timestamp};
 use proto::{
     MAX_MESSAGE_BYTES,
     v1::{self, archive_client::ArchiveClient},
@@ -61,6 +61,18 @@ impl IngesterClient {
         };
         let (coverage, _) = self.changes_since(Default::default()).await?;
         Ok((coverage, status))
+    }
+
+    /// Has the ingester pack all that the cluster has now. Returns the time before which the bucket then has all samples.
+    ///
+    /// # Errors
+    /// `UNIMPLEMENTED` if the ingester writes no archive, or why a pack was not written.
+    pub async fn flush_archive(self) -> Result<Timestamp, Status> {
+        let answer = self
+            .archive()
+            .flush(self.request(v1::FlushRequest {}))
+            .await?;
+        Ok(Timestamp::from_millis(answer.get_ref().until_millis))
     }
 
     /// Calls `take` with sorted batches of what is `listed` of the series in `share`.

@@ -215,6 +215,10 @@ impl Cluster for Discoverer {
         Err(Status::unimplemented("not part of the test"))
     }
 
+    async fn repeat_deletion(&self, _: Request<v1::Deletion>) -> Reply<v1::DeleteResponse> {
+        Err(Status::unimplemented("these tests have no archive"))
+    }
+
     async fn delete(&self, _: Request<v1::DeleteRequest>) -> Reply<v1::DeleteResponse> {
         Err(Status::unimplemented("not part of the test"))
     }

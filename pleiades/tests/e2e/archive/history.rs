@@ -83,7 +83,7 @@ impl Site {
     }
 
     /// Returns the date of the day that began `age` days before midnight.
-    fn date(&self, age: i64) -> String {
+    pub(super) fn date(&self, age: i64) -> String {
         let start = chrono::DateTime::from_timestamp(self.midnight - age * DAY, 0);
         start.unwrap().date_naive().to_string()
     }
@@ -234,7 +234,9 @@ async fn a_cluster_divides_days_into_packs_and_answers_like_a_disk() {
         equal(site.objects("packs").is_empty(), false)
     })
     .await;
-    // A day takes gigabytes to be divided, or a pack of a partition. One that is gone will do.
+    // A day takes gigabytes to be divided, or a pack of a partition. An empty one that is gone will do.
+    let receipt = r#"{"bytes": 1, "checksum": "0", "samples": 0, "inputs": [], "disks": {},
+        "deletion": {"owner": 1, "number": 0}, "expired": [], "holes": null}"#;
     for (age, shards) in [
         (1, "8000-ffff"),
         (3, "c000-ffff"),
@@ -243,7 +245,11 @@ async fn a_cluster_divides_days_into_packs_and_answers_like_a_disk() {
     ] {
         let folder = site.path(&format!("bucket/receipts/{}", site.date(age)));
         fs::create_dir_all(&folder).unwrap();
-        fs::write(folder.join(format!("day_{shards}_0000000000000001")), "").unwrap();
+        fs::write(
+            folder.join(format!("day_{shards}_0000000000000001")),
+            receipt,
+        )
+        .unwrap();
     }
     import(&cluster.api(), &site.history()).await;
     until_dropped(&cluster.api(), site.midnight - 2 * DAY).await;
@@ -393,6 +399,7 @@ async fn deletions_and_retention_reach_the_archive_and_replaced_packs_go() {
         )
     })
     .await;
+    site.age("packs", 2);
     site.age("receipts", 2);
     fs::write(
         site.path("bucket/meta/README"),

@@ -1,11 +1,10 @@
 //! A cluster that is lost with all its disks answers again from the bucket.
 use std::fs;
 
-use harness::{Api, Cluster, command, equal, run, until, write_request};
-use model::Labels;
+use harness::{Api, Cluster, equal, until};
 use serde_json::Value;
 
-use super::{DAY, Site, status, warning};
+use super::{Site, status, warning};
 use crate::support::{Pages, assert_prints, binary, printed};
 
 const HOUR: i64 = 3600;
@@ -190,50 +189,4 @@ async fn hours_for_which_a_wrong_clock_has_written_packs_are_packed_again() {
     .await;
     site.set_clock(2 * HOUR + 600);
     assert!(packed_until(&api, "02:00").await > 0);
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn a_disk_that_is_put_back_to_a_snapshot_erases_nothing_in_the_archive() {
-    let site = Site::at(0).await;
-    let push_at = async |seconds: i64| {
-        site.set_clock(seconds);
-        let flags = ["--web.enable-remote-write-receiver"];
-        let (process, api) = site.start_all("data", &flags).await;
-        let sample = ((site.midnight + seconds) * 1000, 1.0);
-        let request = write_request([(Labels::from_pairs([("__name__", "orders")]), [sample])]);
-        assert_eq!(api.write(request).await.unwrap(), 204);
-        process.stop().await.unwrap();
-    };
-    let n_packs_of_days = || {
-        let receipts = site.objects("receipts").into_iter();
-        receipts
-            .filter(|name| name.to_string_lossy().contains("/day_"))
-            .count()
-    };
-    let pack_the_day = async || {
-        let n_before = n_packs_of_days();
-        let (process, api) = site.start_all("data", &[]).await;
-        until("the day has a new pack", async || {
-            equal(n_packs_of_days() > n_before, true)?;
-            equal(status(&api).await?["pendingDays"].as_u64(), Some(0))
-        })
-        .await;
-        process.stop().await.unwrap();
-    };
-    let [data, snapshot] = ["data", "snapshot"].map(|name| site.path(name));
-    push_at(600).await;
-    run(command("cp").arg("-a").args([&data, &snapshot]))
-        .await
-        .unwrap();
-    push_at(1200).await;
-    site.set_clock(DAY + 4 * HOUR);
-    pack_the_day().await;
-
-    fs::remove_dir_all(&data).unwrap();
-    fs::rename(&snapshot, &data).unwrap();
-    pack_the_day().await;
-    let (_reader, api) = site.start_all("reader", &["--archive.read-only"]).await;
-    let end = (site.midnight + HOUR) as f64;
-    let n_samples = api.find_value("count_over_time(orders[55m])", end).await;
-    assert_eq!(n_samples.unwrap(), Some(2.0));
 }

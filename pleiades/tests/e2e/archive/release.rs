@@ -8,6 +8,7 @@ use crate::support::{assert_prints, printed, test_each_release, unpack};
 
 test_each_release!("archive.tar.xz", assert_same_answers, {
     an_archive_of_format_1_gives_the_same_answers: "archive-1",
+    an_archive_with_checked_packs_gives_the_same_answers: "archive-1-checked",
     an_archive_of_a5370d95_gives_the_same_answers: "a5370d95",
 });
 

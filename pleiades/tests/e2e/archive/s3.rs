@@ -68,11 +68,10 @@ async fn seaweed(site: &Site) -> (Process, SocketAddr) {
 }
 
 /// Returns the binary with static keys, without which it would ask the metadata address of a cloud.
-fn pleiades(s3: SocketAddr, key: &str) -> Command {
+pub(super) fn pleiades(s3: SocketAddr, key: &str) -> Command {
     let mut command = command(binary());
     command
         .env("AWS_ENDPOINT", format!("http://{s3}"))
-        .env("AWS_ALLOW_HTTP", "true")
         .env("AWS_REGION", "us-east-1");
     command
         .env("AWS_ACCESS_KEY_ID", key)

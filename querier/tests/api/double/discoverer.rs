@@ -132,6 +132,13 @@ impl Cluster for Discoverer {
         Err(Status::unimplemented("no querier sets the factor"))
     }
 
+    async fn repeat_deletion(
+        &self,
+        _: Request<v1::Deletion>,
+    ) -> Result<Response<v1::DeleteResponse>, Status> {
+        Err(Status::unimplemented("these tests have no archive"))
+    }
+
     async fn delete(
         &self,
         _: Request<v1::DeleteRequest>,

@@ -28,6 +28,7 @@ interface Status {
   readOnly: boolean;
   contents?: Contents;
   pendingDays: number;
+  pendingDeletions: number;
   errors: { ingester: string; error: string }[];
 }
 
@@ -42,7 +43,7 @@ const span = ({ from, until }: Span): string => `${minute(from)} to ${minute(unt
 export function Archive(): JSX.Element | null {
   const { data } = useLoad(String(now.value), async (signal) => (await get<Status>("status/archive", {}, signal)).data);
   if (!data?.url) return null;
-  const { url, readOnly, contents, pendingDays, errors } = data;
+  const { url, readOnly, contents, pendingDays, pendingDeletions, errors } = data;
   return (
     <Panel title="Archive" label="Archive" actions={<span class="push quiet">{readOnly ? "read-only" : "keeps the history and the backup"}</span>}>
       <table class="table archive">
@@ -50,6 +51,7 @@ export function Archive(): JSX.Element | null {
           <Row name="URL">{url}</Row>
           {contents ? <Packs contents={contents} /> : <Row name="Size">{errors.length > 0 ? "unknown" : "no packs yet"}</Row>}
           {pendingDays > 0 && <Row name="Pending" level="soon">{capital(count(pendingDays, "day"))} on the disks, not packed yet</Row>}
+          {pendingDeletions > 0 && <Row name="Pending" level="soon">{capital(count(pendingDeletions, "deletion"))}, not yet both on the disks and in the bucket</Row>}
           {errors.map(({ ingester, error }, i) => (
             <Row key={i} name="Error" level="now">{ingester}: {error}</Row>
           ))}

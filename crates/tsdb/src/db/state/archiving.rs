@@ -1,17 +1,17 @@
-//! Which days an archive has with all their writes. Retention by time keeps the others.
+//! Which days and recent hours an archive has with all their writes. Retention by time keeps the other days.
 //!
-//! A packer asks for the **number** of a day before it reads the rows, and notes it in its pack. A write ends the validity of the number,
+//! A packer asks for the **number** of a day or hour before it reads the rows, and notes it in its pack. A write ends the validity of the number,
 //! both before it is stored and after it is visible. So a pack that notes the current number has every write.
 use std::{
     collections::{BTreeMap, BTreeSet},
-    ops::Range,
+    ops::{Range, RangeInclusive},
     sync::{
         Arc,
         atomic::{AtomicI64, Ordering::SeqCst},
     },
 };
 
-use model::Timestamp;
+use model::{Millis, Timestamp};
 use parking_lot::Mutex;
 use store::{Batch, KeyRange, Store};
 
@@ -22,18 +22,25 @@ use crate::{
 
 /// The prefix of all keys in [`META`].
 const PREFIX: &[u8] = b"archive ";
-/// Followed by an archived day. The value is its number. Other numbers end with the process, which may die in the middle of a write.
+/// Followed by an archived day, and by one more byte for an hour. The value is its number. Other numbers end with the process, which may die in the middle of a write.
 const DAY_PREFIX: &[u8] = b"archive day ";
 const RELEASED_KEY: &[u8] = b"archive released";
 /// A longer time without samples is more likely a jump of the clock, and gets no numbers.
 const MAX_EMPTY_DAYS: i64 = 31;
 
-/// A day of this disk that has ended.
+const HOUR: Millis = Millis::from_seconds(3600);
+
+/// A day, or one of its hours.
+type Span = (i64, Option<u8>);
+
+/// A day or hour of this disk that has ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct NumberedDay {
+pub struct NumberedSpan {
     /// The number of days since 1970.
     pub day: i64,
-    /// Stands for all writes to the day so far.
+    /// From 0 to 23, or `None` for the whole day.
+    pub hour: Option<u8>,
+    /// Stands for all writes to this time so far.
     pub number: u64,
     /// Whether [`Tsdb::set_archived`](crate::Tsdb::set_archived) has confirmed this number.
     pub is_archived: bool,
@@ -42,14 +49,14 @@ pub struct NumberedDay {
 #[derive(Debug)]
 pub(crate) struct Archiving {
     store: Arc<dyn Store>,
-    /// No later day has a number.
-    last_numbered: AtomicI64,
+    /// No slot from this millisecond on has a number, so that most writes take no lock.
+    numbered_until: AtomicI64,
     state: Mutex<State>,
 }
 
 #[derive(Debug)]
 struct State {
-    days: BTreeMap<i64, NumberedDay>,
+    spans: BTreeMap<Span, NumberedSpan>,
     /// Earlier days may have been dropped.
     released: Timestamp,
     /// The first day that retention would keep without an archive.
@@ -60,29 +67,55 @@ struct State {
     has_droppable: bool,
 }
 
-fn day_key(day: i64) -> Vec<u8> {
-    [DAY_PREFIX, &day.to_be_bytes()].concat()
+fn key_of((day, hour): Span) -> Vec<u8> {
+    [DAY_PREFIX, &day.to_be_bytes(), hour.as_slice()].concat()
+}
+
+fn hour_at(slot: Timestamp) -> Span {
+    let hours = slot.as_millis().div_euclid(HOUR.as_millis());
+    (hours.div_euclid(24), Some(hours.rem_euclid(24) as u8))
+}
+
+fn end_of((day, hour): Span) -> Timestamp {
+    let n_hours = i64::from(hour.map_or(24, |hour| hour + 1));
+    FamilyKind::Blocks.start(day) + Millis::new(n_hours * HOUR.as_millis())
+}
+
+/// Iterates over the starts of all hours of `days`.
+pub(crate) fn hours_of(days: Range<i64>) -> impl Iterator<Item = Timestamp> {
+    days.flat_map(|day| (0..24).map(move |hour| end_of((day, Some(hour))) - HOUR))
+}
+
+/// Iterates over the starts of the hours that have one of the ascending `slots`.
+pub(crate) fn hours_with(
+    slots: impl Iterator<Item = Timestamp>,
+) -> impl Iterator<Item = Timestamp> {
+    let mut last = None;
+    slots
+        .map(|slot| slot.floor(HOUR))
+        .filter(move |hour| last.replace(*hour) != Some(*hour))
 }
 
 impl Archiving {
     /// Without a saved state, the days before `first_kept` count as released.
     pub(crate) fn load(store: Arc<dyn Store>, first_kept: Timestamp) -> Result<Self, TsdbError> {
-        let mut days = BTreeMap::new();
+        let mut spans = BTreeMap::new();
         for entry in store.scan(META, KeyRange::prefix(DAY_PREFIX))? {
             let (key, value) = entry?;
-            if let (Ok(day), Ok(number)) = (key[DAY_PREFIX.len()..].try_into(), value.try_into()) {
-                let (day, number) = (i64::from_be_bytes(day), u64::from_be_bytes(number));
-                let is_archived = true;
-                days.insert(
-                    day,
-                    NumberedDay {
-                        day,
-                        number,
-                        is_archived,
-                    },
-                );
+            if let (Some((day, hour)), Ok(number)) = (
+                key[DAY_PREFIX.len()..].split_first_chunk(),
+                value.try_into(),
+            ) {
+                let span = NumberedSpan {
+                    day: i64::from_be_bytes(*day),
+                    hour: hour.first().copied(),
+                    number: u64::from_be_bytes(number),
+                    is_archived: true,
+                };
+                spans.insert((span.day, span.hour), span);
             }
         }
+        let numbered_until = spans.keys().copied().map(end_of).max();
         let saved = store.get(META, RELEASED_KEY)?;
         let released = match saved.and_then(|bytes| bytes.try_into().ok()) {
             Some(bytes) => Timestamp::from_millis(i64::from_be_bytes(bytes)),
@@ -90,9 +123,9 @@ impl Archiving {
         };
         Ok(Self {
             store,
-            last_numbered: AtomicI64::new(days.keys().copied().max().unwrap_or(i64::MIN)),
+            numbered_until: AtomicI64::new(numbered_until.map_or(i64::MIN, Timestamp::as_millis)),
             state: Mutex::new(State {
-                days,
+                spans,
                 released,
                 expired_until: first_kept,
                 permitted: released,
@@ -113,18 +146,32 @@ impl Archiving {
         Ok(())
     }
 
-    /// Ends the numbers of `days`.
-    pub(crate) fn end_numbers(&self, days: impl Iterator<Item = i64>) -> Result<(), TsdbError> {
-        let last = self.last_numbered.load(SeqCst);
-        for day in days.filter(|day| *day <= last).collect::<BTreeSet<_>>() {
-            let mut state = self.state.lock();
-            if state.days.get(&day).is_some_and(|one| one.is_archived) {
-                let mut batch = Batch::new();
-                batch.delete(META, day_key(day));
-                // Synced, since the write may be in a file of its own.
-                self.store.write_synced(batch)?;
+    /// Ends the numbers of the hours and days of `slots`.
+    pub(crate) fn end_numbers(
+        &self,
+        slots: impl Iterator<Item = Timestamp>,
+    ) -> Result<(), TsdbError> {
+        let until = self.numbered_until.load(SeqCst);
+        let hours = hours_with(slots.filter(|slot| slot.as_millis() < until)).map(hour_at);
+        self.remove(&hours.flat_map(|hour| [hour, (hour.0, None)]).collect())
+    }
+
+    fn remove(&self, spans: &BTreeSet<Span>) -> Result<(), TsdbError> {
+        if spans.is_empty() {
+            return Ok(());
+        }
+        let (mut state, mut batch) = (self.state.lock(), Batch::new());
+        for span in spans {
+            if state.spans.get(span).is_some_and(|one| one.is_archived) {
+                batch.delete(META, key_of(*span));
             }
-            state.days.remove(&day);
+        }
+        if !batch.is_empty() {
+            // Synced, since the write may be in a file of its own.
+            self.store.write_synced(batch)?;
+        }
+        for span in spans {
+            state.spans.remove(span);
         }
         Ok(())
     }
@@ -139,7 +186,8 @@ impl Archiving {
     ) -> BTreeSet<i64> {
         let (state, mut all) = (self.state.lock(), BTreeSet::from_iter(stored));
         let is_kept = |day: &i64| FamilyKind::Blocks.start(*day) >= state.released;
-        let numbered = state.days.range(..today).rev().map(|(day, _)| *day);
+        let spans = state.spans.range(..(today, None)).rev();
+        let numbered = spans.filter_map(|((day, hour), _)| hour.is_none().then_some(*day));
         let mut known = BTreeSet::from_iter(numbered.take_while(|day| is_kept(&(day + 1))));
         known.extend(all.range(..today).filter(|day| is_kept(&(*day + 1))));
         let nexts = known.iter().skip(1).chain([&today]);
@@ -154,45 +202,81 @@ impl Archiving {
         all
     }
 
-    /// Returns `days`. Those without a number get `fresh`.
-    pub(crate) fn number(&self, days: impl Iterator<Item = i64>, fresh: u64) -> Vec<NumberedDay> {
+    /// Returns `spans`. Those without a number get `fresh`.
+    pub(crate) fn number(
+        &self,
+        spans: impl Iterator<Item = Span>,
+        fresh: u64,
+    ) -> Vec<NumberedSpan> {
         let mut state = self.state.lock();
-        let numbered = |day| {
-            self.last_numbered.fetch_max(day, SeqCst);
-            *state.days.entry(day).or_insert(NumberedDay {
+        let numbered = |span @ (day, hour): Span| {
+            self.numbered_until
+                .fetch_max(end_of(span).as_millis(), SeqCst);
+            *state.spans.entry(span).or_insert(NumberedSpan {
                 day,
+                hour,
                 number: fresh,
                 is_archived: false,
             })
         };
-        days.map(numbered).collect()
+        spans.map(numbered).collect()
     }
 
-    pub(crate) fn set_archived(&self, new: NumberedDay) -> Result<(), TsdbError> {
-        let (mut state, mut batch) = (self.state.lock(), Batch::new());
+    /// Like [`Self::number`], for the hours of `days` that end in `time`. Forgets the hours of earlier days.
+    pub(crate) fn number_hours(
+        &self,
+        days: &[i64],
+        time: &RangeInclusive<Timestamp>,
+        fresh: u64,
+    ) -> Vec<NumberedSpan> {
+        let is_old = |(day, hour): &Span| hour.is_some() && days.first() > Some(day);
+        let old = self
+            .state
+            .lock()
+            .spans
+            .keys()
+            .copied()
+            .filter(is_old)
+            .collect();
+        // A full disk must not keep the archive from making room. The next call tries again.
+        let _ = self.remove(&old);
+        let hours = days
+            .iter()
+            .flat_map(|day| hours_of(*day..day + 1))
+            .map(hour_at);
+        self.number(hours.filter(|hour| time.contains(&end_of(*hour))), fresh)
+    }
+
+    pub(crate) fn set_archived(&self, new: NumberedSpan) -> Result<(), TsdbError> {
+        let (mut state, mut batch, span) = (self.state.lock(), Batch::new(), (new.day, new.hour));
         if state
-            .days
-            .get(&new.day)
+            .spans
+            .get(&span)
             .is_none_or(|old| old.number != new.number)
         {
             return Ok(());
         }
         if new.is_archived {
-            batch.put(META, day_key(new.day), new.number.to_be_bytes());
+            batch.put(META, key_of(span), new.number.to_be_bytes());
         } else {
-            batch.delete(META, day_key(new.day));
+            batch.delete(META, key_of(span));
         }
         self.store.write(batch)?;
         state.has_droppable |= FamilyKind::Blocks.start(new.day) < state.released;
-        state.days.insert(new.day, new);
+        state.spans.insert(span, new);
         Ok(())
     }
 
     /// Returns those of `days` that are not archived.
     pub(crate) fn pending(&self, days: impl Iterator<Item = i64>) -> Vec<i64> {
         let state = self.state.lock();
-        days.filter(|day| state.days.get(day).is_none_or(|one| !one.is_archived))
-            .collect()
+        days.filter(|day| {
+            state
+                .spans
+                .get(&(*day, None))
+                .is_none_or(|one| !one.is_archived)
+        })
+        .collect()
     }
 
     pub(crate) fn has_all(&self, days: Range<i64>) -> bool {

@@ -2,7 +2,7 @@
 use model::{Sample, Series};
 
 use super::*;
-use crate::{NumberedDay, PushedSamples};
+use crate::{NumberedSpan, PushedSamples};
 
 const DAY: i64 = 86_400_000;
 
@@ -36,9 +36,9 @@ fn days_with_samples(db: &Tsdb) -> Vec<i64> {
         .collect()
 }
 
-fn confirm(db: &Tsdb, days: &[NumberedDay]) {
+fn confirm(db: &Tsdb, days: &[NumberedSpan]) {
     for day in days {
-        db.set_archived(NumberedDay {
+        db.set_archived(NumberedSpan {
             is_archived: true,
             ..*day
         })
@@ -98,7 +98,7 @@ fn days_without_samples_are_pending_too_unless_the_clock_has_jumped() {
 }
 
 #[test]
-fn every_kind_of_write_ends_the_number_of_its_day() {
+fn every_kind_of_write_ends_the_numbers_of_its_hour_and_day() {
     let (labels, time) = (series("late", "1"), at(11 * DAY + 5));
     let samples = [Sample {
         at: time,
@@ -133,7 +133,8 @@ fn every_kind_of_write_ends_the_number_of_its_day() {
         let store = MemoryStore::new();
         let db = open_with(&store, 10 * DAY, true);
         (10..=12).for_each(|day| live(&db, day));
-        let numbered = db.numbered_days(1);
+        let hours = |db: &Tsdb, fresh| db.numbered_hours(11, at(11 * DAY + DAY / 10), fresh);
+        let numbered = [db.numbered_days(1), hours(&db, 1)].concat();
         confirm(&db, if is_confirmed_before { &numbered } else { &[] });
         write(&db);
         confirm(&db, &numbered);
@@ -143,7 +144,12 @@ fn every_kind_of_write_ends_the_number_of_its_day() {
         );
         db.sync().unwrap();
         store.crash();
-        assert_eq!(open_with(&store, 13 * DAY, true).pending_days(), [11, 12]);
+        let db = open_with(&store, 13 * DAY, true);
+        assert_eq!(db.pending_days(), [11, 12]);
+        let hours = hours(&db, 3)
+            .into_iter()
+            .map(|one| (one.hour, one.is_archived));
+        assert_eq!(Vec::from_iter(hours), [(Some(0), false), (Some(1), true)]);
     }
 }
 

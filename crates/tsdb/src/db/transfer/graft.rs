@@ -22,6 +22,7 @@ use crate::{
     db::{
         EXPLICIT_BEFORE, Tsdb,
         state::{
+            archiving::hours_of,
             damage::unless_corrupt,
             stored_block::BlockId,
             volumes::{OpenVolume, groups_entry},
@@ -30,7 +31,6 @@ use crate::{
     },
     error::TsdbError,
     index::PresentSeries,
-    keys::FamilyKind,
     volume::{IndexId, Volume, range_of_days},
 };
 
@@ -255,8 +255,7 @@ fn publish(
     let (key, value) = groups_entry(&listed);
     batch.put(&family, key, value);
     db.times.save_range(&*db.store)?;
-    let days = || volume.days().map(|day| FamilyKind::Blocks.start(day));
-    db.end_numbers(days())?;
+    db.end_numbers(hours_of(volume.days()))?;
     db.families.write(batch)?;
     db.families.day_lookups.invalidate(index);
     db.families.volumes.publish(volume);
@@ -264,7 +263,7 @@ fn publish(
     db.changes
         .lock()
         .record(volume.range().start() - EXPLICIT_BEFORE);
-    db.end_numbers(days())
+    db.end_numbers(hours_of(volume.days()))
 }
 
 /// Returns the volume of `days`, which is created if no other one has any of them. Returns `None` if it cannot take groups that were

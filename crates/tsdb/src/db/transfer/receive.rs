@@ -5,7 +5,7 @@
 mod blocks;
 mod dictionary;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use model::{GroupKey, GroupSlice, Labels, RowHeader, SeriesSlice, Stamp, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
@@ -16,7 +16,10 @@ use crate::{
     block::{Compression, compacted_order},
     db::{
         EXPLICIT_BEFORE, Tsdb,
-        state::{arrivals::Arrival, head::dictionary_ids::first_position, stored_block::BlockId},
+        state::{
+            archiving::hours_with, arrivals::Arrival, head::dictionary_ids::first_position,
+            stored_block::BlockId,
+        },
         upkeep::seal::has_ended,
     },
     dictionary::Dictionary,
@@ -55,6 +58,8 @@ struct PendingTransfer {
     last_used: HashMap<(GroupKey, i64), DictionaryId>,
     /// The slots of all rows.
     slots: Option<TimeRange>,
+    /// The starts of the hours that have rows.
+    hours: BTreeSet<Timestamp>,
     outcome: TransferOutcome,
 }
 
@@ -162,6 +167,7 @@ impl Tsdb {
             dictionaries: HashMap::new(),
             last_used: HashMap::new(),
             slots: None,
+            hours: BTreeSet::new(),
             outcome: TransferOutcome::default(),
         };
         for slice in slices {
@@ -188,15 +194,9 @@ impl Tsdb {
             // Before the rows, so that a crash leaves none outside of the range.
             self.times.save_range(&*self.store)?;
         }
-        let days = || {
-            transfer
-                .series
-                .keys()
-                .map(|day| FamilyKind::Blocks.start(*day))
-        };
-        self.end_numbers(days())?;
+        self.end_numbers(transfer.hours.iter().copied())?;
         self.families.write(transfer.batch)?;
-        self.end_numbers(days())?;
+        self.end_numbers(transfer.hours.iter().copied())?;
         self.arrivals.confirm(staged);
         Ok(transfer.outcome)
     }
@@ -365,6 +365,9 @@ impl Tsdb {
         }
         let slots = TimeRange::between(rows[new[0]].slot, rows[new[new.len() - 1]].slot);
         transfer.slots = Some(transfer.slots.map_or(slots, |all| all.union(slots)));
+        transfer
+            .hours
+            .extend(hours_with(new.iter().map(|row| rows[*row].slot)));
         transfer.outcome.n_rows += new.len() as u64;
         transfer.dictionaries.insert(dictionary.id, dictionary);
         Ok(())

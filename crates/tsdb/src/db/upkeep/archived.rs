@@ -2,27 +2,36 @@
 use model::Timestamp;
 
 use crate::{
-    db::{NumberedDay, Tsdb},
+    db::{NumberedSpan, Tsdb},
     error::TsdbError,
     keys::FamilyKind,
 };
 
 impl Tsdb {
     /// Returns the days that have ended, oldest first. Those that were written since the last call get the number `fresh`, which must be new.
-    pub fn numbered_days(&self, fresh: u64) -> Vec<NumberedDay> {
+    pub fn numbered_days(&self, fresh: u64) -> Vec<NumberedSpan> {
         let today = FamilyKind::Blocks.span_at(self.times.now());
         self.archiving.as_ref().map_or_else(Vec::new, |all| {
             let days = all.with_empty_days(self.each_stored_day(), today);
-            all.number(days.range(..today).copied(), fresh)
+            all.number(days.range(..today).map(|day| (*day, None)), fresh)
         })
     }
 
-    /// Records whether the archive has `day`, unless that was written since it got its number.
+    /// Like [`Self::numbered_days`], for the hours from `first_day` on that may have rows, and have ended by `now`.
+    pub fn numbered_hours(&self, first_day: i64, now: Timestamp, fresh: u64) -> Vec<NumberedSpan> {
+        let Some((all, stored)) = self.archiving.as_ref().zip(self.times.range()) else {
+            return Vec::new();
+        };
+        let days = Vec::from_iter(self.each_stored_day().filter(|day| *day >= first_day));
+        all.number_hours(&days, &(stored.start()..=now), fresh)
+    }
+
+    /// Records whether the archive has `span`, unless that was written since it got its number.
     ///
     /// # Errors
     /// An error of the store.
-    pub fn set_archived(&self, day: NumberedDay) -> Result<(), TsdbError> {
-        (self.archiving.iter()).try_for_each(|all| all.set_archived(day))
+    pub fn set_archived(&self, span: NumberedSpan) -> Result<(), TsdbError> {
+        (self.archiving.iter()).try_for_each(|all| all.set_archived(span))
     }
 
     /// Returns the days that the archive does not have as they are here, oldest first.
