@@ -17,7 +17,7 @@
 # attack        Attack a local cluster under load and check that only the attacker suffers. ATTACK="flags"
 # differential  Compare the time series database with a simple model in random test cases. CASES=n
 # bench         Compare the costs with Prometheus and VictoriaMetrics. BENCH="kubernetes, upkeep, history, ingest, jitter, push, send, otlp, disk, restart, teams or query, with flags"
-# sim           Simulate clusters with faults: every scenario, and random ones. SEEDS=n, FIRST_SEED=n
+# sim           Simulate clusters with faults: every scenario, random ones, and accidents with an archive. SEEDS=n, FIRST_SEED=n
 # mutations     Break each rule of the replication protocol in the code, and check that the simulation notices.
 # fuzz          Run each fuzz target. Failing inputs stay in the cache directory. FUZZ_SECONDS=n, FUZZ_SEED=n
 # chart         Copy the rules, dashboards and configurations of the kustomize manifests into the Helm chart.
@@ -101,7 +101,6 @@ test-scripts: build ui
 	@scripts/setup $(BROWSER_PACKAGES)
 	docs/internals/replication/model.py --seeds 0:100
 	docs/internals/replication/sending.py --seeds 0:100
-	docs/internals/archive.py --seeds 0:100
 	npm --prefix ui test --silent
 	CHROMIUM=$${CHROMIUM:-$$(command -v chromium || command -v chromium-browser)} npm --prefix ui run --silent test:short
 

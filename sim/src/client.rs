@@ -158,6 +158,23 @@ impl Client<'_> {
         response.is_ok_and(|(status, _)| status.is_success())
     }
 
+    /// Returns the `data` of a successful answer.
+    pub(crate) async fn data(
+        self,
+        method: Method,
+        path: &str,
+        body: Vec<u8>,
+    ) -> Option<serde_json::Value> {
+        let request = Request::builder()
+            .method(method)
+            .uri(path)
+            .body(Full::from(body))
+            .ok()?;
+        let (status, body) = self.send(request).await.ok()?;
+        let mut answer: serde_json::Value = serde_json::from_slice(&body).ok()?;
+        status.is_success().then(|| answer["data"].take())
+    }
+
     /// Returns the value of the member's own metric `name`, which has no labels.
     pub(crate) async fn metric(self, name: &str) -> Option<u64> {
         let request = Request::get("/metrics").body(Full::default()).ok()?;

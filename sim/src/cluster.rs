@@ -60,9 +60,9 @@ struct Machine {
 }
 
 /// The wall clock of a host.
-struct HostClock {
-    steady: TokioClock,
-    error: Arc<Mutex<Millis>>,
+pub(crate) struct HostClock {
+    pub(crate) steady: TokioClock,
+    pub(crate) error: Arc<Mutex<Millis>>,
 }
 
 impl Clock for HostClock {
@@ -400,7 +400,7 @@ fn member(host: Host, role: Role) -> MemberSettings {
     }
 }
 
-fn discoverer_settings(host: Host) -> discoverer::Settings {
+pub(crate) fn discoverer_settings(host: Host) -> discoverer::Settings {
     let peers = (0..N_DISCOVERERS).map(Host::Discoverer).map(|host| Peer {
         grpc: grpc(host),
         id: host.to_string(),
@@ -419,7 +419,7 @@ fn discoverer_settings(host: Host) -> discoverer::Settings {
     }
 }
 
-fn ingester_settings(host: Host) -> ingester::Settings {
+pub(crate) fn ingester_settings(host: Host) -> ingester::Settings {
     ingester::Settings {
         member: member(host, Role::Ingester),
         storage: ingester::StorageSettings {
@@ -445,7 +445,7 @@ fn ingester_settings(host: Host) -> ingester::Settings {
     }
 }
 
-fn querier_settings(host: Host) -> querier::Settings {
+pub(crate) fn querier_settings(host: Host) -> querier::Settings {
     querier::Settings {
         member: member(host, Role::Querier),
         enable_lifecycle: false,

@@ -12,6 +12,8 @@
 //! or a warning that the faults explain; afterwards, answers are complete, whichever ingester does not answer. Besides, no ingester ever claims coverage for
 //! a sample that it lacks, and no alert is missed, late or falsely resolved. `mutations.py` breaks each rule of the protocol to show that these checks notice it.
 //!
+//! [`run_archive`] is a second kind of run, in which an operator has accidents with an archive over several days.
+//!
 //! # Replay
 //!
 //! The same seed gives the same run. Roles use clocks, sockets and threads only through their components, and tokio's choices
@@ -26,6 +28,7 @@
 //! The iteration order of the standard library's hash maps is not seeded, so network traffic must not depend on it.
 //! Configuration files are read from the real disk, in the current directory, which must be that of this crate.
 
+mod archive;
 mod check;
 mod client;
 mod cluster;
@@ -41,6 +44,7 @@ mod scenarios;
 mod trace;
 mod user;
 
+pub use self::archive::run_archive;
 pub use check::Verdict;
 pub use run::{Outcome, run};
 pub use scenarios::{SCENARIOS, Scenario};

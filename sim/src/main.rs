@@ -9,13 +9,21 @@ fn main() -> ExitCode {
     let seed = env::args().nth(1).and_then(|seed| seed.parse().ok());
     let name = env::args().nth(2);
     let scenario = SCENARIOS.iter().find(|s| Some(s.name) == name.as_deref());
-    let Some(seed) = seed.filter(|_| name.is_some() == scenario.is_some()) else {
+    let is_archive = name.as_deref() == Some("archive");
+    let Some(seed) = seed.filter(|_| is_archive || name.is_some() == scenario.is_some()) else {
         let names: Vec<_> = SCENARIOS.iter().map(|scenario| scenario.name).collect();
-        println!("usage: sim SEED [SCENARIO]\nscenarios: {}", names.join(" "));
+        println!(
+            "usage: sim SEED [SCENARIO]\nscenarios: archive {}",
+            names.join(" ")
+        );
         return ExitCode::from(2);
     };
     env::set_current_dir(env!("CARGO_MANIFEST_DIR")).expect("the checkout of this build exists");
-    let outcome = sim::run(seed, scenario);
+    let outcome = if is_archive {
+        sim::run_archive(seed)
+    } else {
+        sim::run(seed, scenario)
+    };
     for line in &outcome.lines {
         println!("{line}");
     }

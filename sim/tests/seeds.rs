@@ -37,6 +37,11 @@ const MAX_EXCUSED: &[(&str, u64, u64)] = &[
     ("writes", 0, 0),
     ("writes to stand-ins", 0, 0),
 ];
+/// The same for the runs with an archive.
+const MAX_EXCUSED_IN_ARCHIVE: [(&str, u64); 2] = [
+    ("archived samples", 7),
+    ("samples deleted from the archive", 33),
+];
 /// The points that the scenarios may add to these percentages with other seeds.
 const MARGIN_OF_OTHER_SEEDS: u64 = 5;
 
@@ -205,6 +210,22 @@ fn the_guarantees_hold_with_random_faults() {
     if plan == Plan::DEFAULT {
         for (subject, _, percent) in MAX_EXCUSED {
             assert_eq!(totals[*subject].excess(subject, *percent), None);
+        }
+    }
+}
+
+#[test]
+fn the_archive_keeps_what_its_status_has_promised() {
+    let plan = Plan::from_env();
+    let (failures, totals) = simulate_all(
+        plan.seeds(plan.n_seeds)
+            .map(|seed| format!("{seed} archive")),
+    );
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    if plan == Plan::DEFAULT {
+        for (subject, percent) in MAX_EXCUSED_IN_ARCHIVE {
+            assert!(totals[subject].n_judged > 0, "no run has judged {subject}");
+            assert_eq!(totals[subject].excess(subject, percent), None);
         }
     }
 }

@@ -47,6 +47,17 @@ impl MemoryStore {
         Self::default()
     }
 
+    /// Returns an independent store with the same contents, like a snapshot of a disk.
+    #[must_use]
+    pub fn copy(&self) -> Self {
+        let live = self.0.lock().live.clone();
+        Self(Arc::new(Mutex::new(State {
+            durable: live.clone(),
+            live,
+            ..State::default()
+        })))
+    }
+
     /// Drops all changes that were not synced, as a power failure does.
     pub fn crash(&self) {
         let mut state = self.0.lock();

@@ -35,7 +35,7 @@ const HEAVY: &[(&str, &[&str])] = &[
         "serde-saphyr",
         &["archive", "config", "loadtest", "operator"],
     ),
-    ("object_store", &["archive"]),
+    ("object_store", &["archive", "sim"]),
     ("rcgen", &["pki"]),
     ("reqsign-aws-v4", &["fetch"]),
     ("opentelemetry", &["runtime"]),

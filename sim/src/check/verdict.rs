@@ -17,7 +17,7 @@ pub struct Verdict {
 }
 
 impl Verdict {
-    pub(super) fn new(subject: &'static str, n_required: usize) -> Self {
+    pub(crate) fn new(subject: &'static str, n_required: usize) -> Self {
         Self {
             subject,
             n_judged: 0,
@@ -28,7 +28,7 @@ impl Verdict {
     }
 
     /// Counts one case, which has passed if there are no `violations`.
-    pub(super) fn judge(&mut self, violations: impl IntoIterator<Item = String>) {
+    pub(crate) fn judge(&mut self, violations: impl IntoIterator<Item = String>) {
         self.n_judged += 1;
         let room = MAX_VIOLATIONS - self.violations.len();
         self.violations.extend(violations.into_iter().take(room));
@@ -40,7 +40,7 @@ impl Verdict {
     }
 
     /// Counts one case. An excused case does not count as judged even if it has passed, since it could not have failed.
-    pub(super) fn judge_unless(&mut self, is_excused: bool, violation: Option<String>) {
+    pub(crate) fn judge_unless(&mut self, is_excused: bool, violation: Option<String>) {
         if is_excused {
             self.excuse();
         } else {
