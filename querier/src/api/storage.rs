@@ -32,11 +32,19 @@ pub(super) async fn stats(api: &Api) -> Result<Answers<v1::StatsResponse>, ApiEr
 pub(super) async fn blocks(State(api): State<Arc<Api>>) -> Answered {
     let (cluster, asked) = (api.engine.cluster()?, stats(&api).await?);
     let all = asked.answers.iter().flat_map(|(node, stats)| {
+        let coverage = asked.coverages.iter().find(|(other, _)| other == node);
+        let dropped_until = coverage.map(|(_, one)| one.beginning.dropped_until);
         stats
             .days
             .iter()
             .filter_map(|days| TimeRange::try_from(*days).ok())
-            .map(|days| (days.start().as_millis(), days.end().as_millis() + 1, *node))
+            .map(move |days| {
+                // The size limit takes the first part of a large block.
+                let start = dropped_until
+                    .filter(|until| days.contains(*until))
+                    .unwrap_or(days.start());
+                (start.as_millis(), days.end().as_millis() + 1, *node)
+            })
     });
     let mut all = Vec::from_iter(all);
     all.sort_unstable();
