@@ -41,6 +41,14 @@ impl Peer {
         self.names.is_some()
     }
 
+    /// Returns the subject alternative names of its certificate.
+    pub fn names(&self) -> Vec<String> {
+        self.names
+            .as_deref()
+            .map(ClientNames::texts)
+            .unwrap_or_default()
+    }
+
     /// Returns the address, if the network has addresses.
     pub fn address(&self) -> Option<SocketAddr> {
         self.address

@@ -1,79 +1,16 @@
 //! Decides which requests are answered: users, certificates, and the rate limit.
-use std::{
-    collections::{HashSet, hash_map::RandomState},
-    hash::BuildHasher as _,
-    sync::Arc,
-    time::Duration,
-};
+use std::time::Duration;
 
 use axum::{
     http::{HeaderMap, StatusCode, header},
     response::{IntoResponse as _, Response},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
-use config::{ClientAuth, RateLimit, ServerTls, WebConfig};
-use parking_lot::Mutex;
-use runtime::{Offload, Peer};
-use tokio::{sync::Semaphore, time::Instant};
+use config::{ClientAuth, RateLimit, ServerTls};
+use runtime::Peer;
+use tokio::time::Instant;
 
-use crate::{Caller, configuration::Configuration};
-
-/// How many logins are remembered, since checking a password takes tens of milliseconds.
-const MAX_REMEMBERED: usize = 100;
-/// How many passwords are checked at the same time, as in Prometheus.
-const MAX_CHECKS: usize = 1;
-
-/// The state of logins and of the rate limit, which begins anew with each configuration.
-pub(crate) struct Logins {
-    /// Hashes of users and passwords that were correct.
-    remembered: Mutex<HashSet<u64>>,
-    random: RandomState,
-    checks: Arc<Semaphore>,
-    bucket: Option<Mutex<Bucket>>,
-}
-
-impl Logins {
-    pub(crate) fn new(config: &WebConfig) -> Self {
-        Self {
-            remembered: Mutex::default(),
-            random: RandomState::new(),
-            checks: Arc::new(Semaphore::new(MAX_CHECKS)),
-            bucket: config
-                .rate_limit
-                .map(|limit| Mutex::new(Bucket::new(limit))),
-        }
-    }
-
-    /// Returns whether `user` has this `password`.
-    async fn is_user(&self, config: &WebConfig, user: &str, password: &str) -> bool {
-        let login = self.random.hash_one((user, password));
-        if self.remembered.lock().contains(&login) {
-            return true;
-        }
-        // An unknown user takes as long as a wrong password.
-        let hash = config.users.get(user);
-        let (is_known, hash) = (hash.is_some(), hash.or(config.users.values().next()));
-        let Some(hash) = hash.cloned() else {
-            return false;
-        };
-        let permit = Arc::clone(&self.checks).acquire_owned().await;
-        let password = password.to_owned();
-        let check = move || {
-            // Released when the check ends, even if the client is gone.
-            let _permit = permit;
-            bcrypt::verify(password, hash.reveal()).unwrap_or(false)
-        };
-        let is_correct = Offload::Threads.run(check).await && is_known;
-        if is_correct {
-            let mut remembered = self.remembered.lock();
-            if remembered.len() >= MAX_REMEMBERED {
-                remembered.clear();
-            }
-            remembered.insert(login);
-        }
-        is_correct
-    }
-}
+use crate::{Caller, configuration::Configuration, passwords::Passwords};
 
 /// Returns the user and the password of basic authentication.
 fn credentials(headers: &HeaderMap) -> Option<(String, String)> {
@@ -88,14 +25,14 @@ fn credentials(headers: &HeaderMap) -> Option<(String, String)> {
 }
 
 /// A token bucket.
-struct Bucket {
+pub(crate) struct Bucket {
     limit: RateLimit,
     tokens: f64,
     filled: Instant,
 }
 
 impl Bucket {
-    fn new(limit: RateLimit) -> Self {
+    pub(crate) fn new(limit: RateLimit) -> Self {
         Self {
             limit,
             tokens: limit.burst as f64,
@@ -119,23 +56,31 @@ impl Bucket {
 
 /// Returns the sender of a request, or the response if it must not be answered. It may [lack a password](Caller::lacks_password).
 pub(crate) async fn admit(
-    configuration: &Arc<Configuration>,
+    configuration: &Configuration,
+    passwords: &Passwords,
     peer: &Peer,
     headers: &HeaderMap,
 ) -> Result<Caller, Response> {
-    let (config, logins) = (&configuration.file, &configuration.logins);
-    if (logins.bucket.as_ref()).is_some_and(|bucket| !bucket.lock().take()) {
+    let config = &configuration.file;
+    if (configuration.bucket.as_ref()).is_some_and(|bucket| !bucket.lock().take()) {
         return Err((StatusCode::TOO_MANY_REQUESTS, "Too Many Requests\n").into_response());
     }
     let tls = config.tls.as_ref();
     if tls.is_some_and(|tls| !is_certified(tls, peer)) {
-        let why = "a client certificate is required\n";
+        let why = if peer.has_certificate() {
+            format!(
+                "a client certificate is required with a name of client_allowed_sans; this one has {:?}\n",
+                peer.names()
+            )
+        } else {
+            "a client certificate is required\n".to_owned()
+        };
         return Err((StatusCode::FORBIDDEN, why).into_response());
     }
     let has_users = !config.users.is_empty();
     let credentials = credentials(headers).filter(|_| has_users);
     if let Some((user, password)) = &credentials
-        && !logins.is_user(config, user, password).await
+        && !passwords.is_correct(config, user, password).await
     {
         return Err(password_required());
     }
@@ -164,5 +109,9 @@ fn is_certified(tls: &ServerTls, peer: &Peer) -> bool {
     );
     let names = &tls.client_allowed_sans;
     let has_name = || names.is_empty() || names.iter().any(|name| peer.may_claim(name));
-    !is_required || (peer.has_certificate() && has_name())
+    if peer.has_certificate() {
+        has_name()
+    } else {
+        !is_required
+    }
 }

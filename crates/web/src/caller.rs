@@ -27,6 +27,11 @@ impl Caller {
         (self.certified.as_ref()).is_some_and(|peer| peer.may_claim(name))
     }
 
+    /// Returns all these names.
+    pub fn certified_names(&self) -> Vec<String> {
+        self.certified.as_ref().map(Peer::names).unwrap_or_default()
+    }
+
     /// Returns true if the web configuration demands a password, and the request has none.
     pub fn lacks_password(&self) -> bool {
         self.has_users && self.user.is_none()

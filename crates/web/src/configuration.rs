@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use tracing::{info, warn};
 
 use crate::{
-    access::Logins,
+    access::Bucket,
     tls::{self, Pems, TlsError},
 };
 
@@ -76,14 +76,15 @@ pub enum ConfigurationError {
 pub(crate) struct Configuration {
     pub(crate) file: WebConfig,
     pub(crate) tls: Option<Arc<ServerConfig>>,
-    pub(crate) logins: Logins,
+    /// The state of the rate limit.
+    pub(crate) bucket: Option<Mutex<Bucket>>,
     _expiries: runtime::Expiries,
 }
 
 impl Configuration {
     fn new(file: WebConfig, tls: Option<ServerConfig>, pems: &Pems) -> Arc<Self> {
         Arc::new(Self {
-            logins: Logins::new(&file),
+            bucket: file.rate_limit.map(|limit| Mutex::new(Bucket::new(limit))),
             file,
             tls: tls.map(Arc::new),
             _expiries: runtime::Expiries::expose("web", &pems.certificate, &pems.client_authority),
@@ -117,7 +118,7 @@ impl Configurations {
     pub(crate) fn load(path: Option<PathBuf>) -> Result<Self, ConfigurationError> {
         let (content, configuration) = match &path {
             Some(path) => {
-                let content = read(path)?;
+                let content = read(path, None)?;
                 let configuration = build(path, &content)?;
                 check_passwords(path, &configuration.file)?;
                 (content, configuration)
@@ -143,17 +144,17 @@ impl Configurations {
         let Some(path) = &self.path else {
             return Arc::clone(&self.state.lock().configuration);
         };
-        let known = {
+        let (known, previous) = {
             let mut state = self.state.lock();
             if state.checked.elapsed() < CHECK_INTERVAL {
                 return Arc::clone(&state.configuration);
             }
             state.checked = Instant::now();
-            state.content.clone()
+            (state.content.clone(), Arc::clone(&state.configuration))
         };
         let file = path.clone();
         let load = move || -> Result<_, ConfigurationError> {
-            let content = read(&file)?;
+            let content = read(&file, Some((&known.text, &previous.file)))?;
             let is_new = content != known;
             let configuration = is_new.then(|| build(&file, &content)).transpose()?;
             Ok(configuration.map(|configuration| (content, configuration)))
@@ -199,7 +200,8 @@ fn parse(path: &Path, text: &str) -> Result<WebConfig, ConfigurationError> {
     })
 }
 
-fn read(path: &Path) -> Result<Content, ConfigurationError> {
+/// Reads the files. The `known` text is not parsed again, which takes long with many users.
+fn read(path: &Path, known: Option<(&str, &WebConfig)>) -> Result<Content, ConfigurationError> {
     let text = config::read_text(path).map_err(|source| ConfigurationError::Read {
         path: path.to_owned(),
         source,
@@ -213,7 +215,11 @@ fn read(path: &Path) -> Result<Content, ConfigurationError> {
         Some(Pem::Inline(secret)) => Ok(secret.reveal().as_bytes().to_vec()),
         None => Ok(Vec::new()),
     };
-    let pems = match &parse(path, &text)?.tls {
+    let tls = match known {
+        Some((same, file)) if same == text => file.tls.clone(),
+        _ => parse(path, &text)?.tls,
+    };
+    let pems = match &tls {
         Some(tls) => Pems {
             certificate: pem("cert_file", Some(&tls.cert))?,
             key: pem("key_file", Some(&tls.key))?,

@@ -12,6 +12,7 @@ mod caller;
 mod clients;
 mod configuration;
 mod external_url;
+mod passwords;
 mod request_line;
 mod server;
 mod settings;

@@ -31,11 +31,12 @@ use crate::{
     body::TimelyBody,
     clients::{Client, Clients},
     configuration::{ConfigurationError, Configurations},
+    passwords::Passwords,
     request_line,
     stall::Stalling,
 };
 
-/// The maximum size of the header of an HTTP/1 request, and of the buffers of its connection.
+/// The maximum size of the header of a request, and of the buffers of an HTTP/1 connection.
 const MAX_BUFFER_BYTES: usize = 128 << 10;
 /// The maximum number of concurrent requests of an HTTP/2 connection.
 const MAX_STREAMS: u32 = 32;
@@ -99,6 +100,7 @@ impl Server {
                     .layer(CompressionLayer::new())
                     .layer(CatchPanicLayer::new()),
                 configurations: self.configurations,
+                passwords: Passwords::default(),
                 demands_password: self.demands_password,
                 route_prefix: self.settings.route_prefix,
                 read_timeout: self.settings.read_timeout,
@@ -149,6 +151,7 @@ pub async fn serve(
 struct Site {
     router: Router,
     configurations: Configurations,
+    passwords: Passwords,
     demands_password: bool,
     route_prefix: String,
     read_timeout: Duration,
@@ -190,7 +193,9 @@ impl Site {
             async move { Ok::<_, Infallible>(site.respond(&client, &peer, request).await) }
         });
         let mut http = auto::Builder::new(TokioExecutor::new());
-        http.http2().max_concurrent_streams(MAX_STREAMS);
+        http.http2()
+            .max_concurrent_streams(MAX_STREAMS)
+            .max_header_list_size(MAX_BUFFER_BYTES as u32);
         // `Client::expired` limits the time for the header.
         http.http1()
             .max_buf_size(MAX_BUFFER_BYTES)
@@ -247,20 +252,21 @@ impl Site {
         }
         let has_limits = path != "/metrics";
         let configuration = self.configurations.current().await;
-        let mut response = match access::admit(&configuration, peer, request.headers()).await {
-            Err(rejected) => rejected,
-            Ok(caller) if self.demands_password && caller.lacks_password() => {
-                access::password_required()
-            }
-            Ok(caller) => {
-                request.extensions_mut().insert(caller);
-                if has_limits {
-                    self.answer_within_limits(client, request).await
-                } else {
-                    self.answer(request).await
+        let mut response =
+            match access::admit(&configuration, &self.passwords, peer, request.headers()).await {
+                Err(rejected) => rejected,
+                Ok(caller) if self.demands_password && caller.lacks_password() => {
+                    access::password_required()
                 }
-            }
-        };
+                Ok(caller) => {
+                    request.extensions_mut().insert(caller);
+                    if has_limits {
+                        self.answer_within_limits(client, request).await
+                    } else {
+                        self.answer(request).await
+                    }
+                }
+            };
         for (name, value) in &configuration.file.headers {
             if let (Ok(name), Ok(value)) =
                 (name.parse::<HeaderName>(), HeaderValue::from_str(value))

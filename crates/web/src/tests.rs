@@ -256,3 +256,17 @@ async fn clients_need_a_certificate_except_for_their_health_checks() {
     sleep(Duration::from_millis(1100)).await;
     assert!(ask(true, "/").await.starts_with("HTTP/1.1 403"));
 }
+
+#[tokio::test]
+async fn http2_takes_the_header_of_a_token_with_many_groups() {
+    use hyper_util::rt::{TokioExecutor, TokioIo};
+    let network = serve(Settings::default()).await;
+    let io = TokioIo::new(network.connect(ADDRESS.to_owned()).await.unwrap());
+    let (mut sender, connection) = hyper::client::conn::http2::handshake(TokioExecutor::new(), io)
+        .await
+        .unwrap();
+    tokio::spawn(connection);
+    let request = http::Request::get("http://a/").header("x-id-token", "a".repeat(60_000));
+    let response = sender.send_request(request.body(axum::body::Body::empty()).unwrap());
+    assert_eq!(response.await.unwrap().status(), 200);
+}
