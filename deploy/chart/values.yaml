@@ -128,6 +128,8 @@ teams:
   config: null
   # Answer everybody, and log the requests that would be refused.
   dryRun: false
+  # Let the roles view, edit and admin of a namespace read its series.
+  aggregateToView: false
   # A Secret with the username and password of Grafana's data source. Every visitor of Grafana reads what this user may read.
   grafanaSecret: ""
 networkPolicy:

@@ -24,3 +24,13 @@ kind: ServiceAccount
 metadata:
   name: pleiades-admin
   namespace: pleiades
+---
+# A RoleBinding to this role lets its subjects read the series of its namespace, also without metrics-server.
+apiVersion: rbac.authorization.k8s.io/v1
+kind: ClusterRole
+metadata:
+  name: pleiades-reader
+rules:
+  - apiGroups: [metrics.k8s.io]
+    resources: [pods]
+    verbs: [get]
