@@ -39,13 +39,23 @@ pub(crate) struct Usage {
 
 pub(crate) async fn run(args: Usage) -> anyhow::Result<()> {
     let (api, mut mentions) = (Api::new(&args.client, &args.url)?, Mentions::default());
+    let mut lacks_panels = false;
     for path in &args.dashboards {
         for dashboard in dashboards::read(path)? {
             dashboard
                 .texts()
                 .into_iter()
                 .for_each(|one| mentions.add(one));
+            for variable in dashboard.variable_queries() {
+                if mentions.add_variable(variable.query, variable.regex) {
+                    print(&format!(
+                        "All metrics count as used, since {} may choose any. Leave out that dashboard to see the rest.",
+                        variable.place
+                    ));
+                }
+            }
             for panel in dashboard.missing_panels() {
+                lacks_panels = true;
                 print(&format!(
                     "Not counted: the library panel {panel}. Export its dashboard for sharing."
                 ));
@@ -59,12 +69,21 @@ pub(crate) async fn run(args: Usage) -> anyhow::Result<()> {
         [MetricState::Unread, MetricState::Unused].contains(&metric.state)
             && !mentions.has(&metric.name)
     };
-    let idle = Vec::from_iter(usage.metrics.iter().filter(is_idle));
+    let (unused, unread): (Vec<_>, Vec<_>) = usage
+        .metrics
+        .iter()
+        .filter(is_idle)
+        .partition(|metric| metric.state == MetricState::Unused);
+    let is_sure = !unused.is_empty() || unread.is_empty();
+    if is_sure && !unread.is_empty() {
+        print(&format!(
+            "{} unread metrics are left out, since they are newer than seven recorded days.",
+            unread.len()
+        ));
+    }
+    let idle = if is_sure { unused } else { unread };
     let n_series =
         |all: &mut dyn Iterator<Item = &MetricUsage>| all.map(|metric| metric.series).sum::<u64>();
-    let is_sure = idle
-        .iter()
-        .all(|metric| metric.state == MetricState::Unused);
     print(&format!(
         "{} of {} metrics, with {} of {} series, {}.",
         idle.len(),
@@ -90,7 +109,13 @@ pub(crate) async fn run(args: Usage) -> anyhow::Result<()> {
     let rows = Vec::from_iter(idle.iter().take(args.limit).map(row));
     print(&format!("\n{}\n", table(columns, &rows)));
     if !is_sure {
-        print("Rules that drop metrics are suggested after seven days of complete records.");
+        print(
+            "Rules that drop metrics are suggested after seven days of complete records in which these existed.",
+        );
+        return Ok(());
+    }
+    if lacks_panels {
+        print("No rule is suggested, since the library panels may need these metrics.");
         return Ok(());
     }
     // Dropping the input of a rule would change its result, so the rule has to go first.
@@ -193,6 +218,9 @@ fn suggestion(effect: &DropEffect) -> String {
             head.trim_end(),
             step.yaml.trim_end()
         ));
+        if step.kind == DropPlace::Sender {
+            lines.push("# Series that come by OTLP need a filter in their collector instead, with the names that they have there.".to_owned());
+        }
     }
     lines.join("\n")
 }

@@ -60,6 +60,29 @@ pub(super) struct PanelQuery {
     pub(super) unknown: Option<String>,
 }
 
+/// How a variable gets its values.
+pub(crate) struct VariableQuery<'j> {
+    pub(crate) place: String,
+    pub(crate) query: &'j str,
+    /// Filters the results. Empty for all.
+    pub(crate) regex: &'j str,
+}
+
+fn with_descendants(root: &Value) -> Vec<&Value> {
+    let (mut all, mut left) = (Vec::new(), vec![root]);
+    while let Some(value) = left.pop() {
+        all.push(value);
+        left.extend(
+            value
+                .as_object()
+                .into_iter()
+                .flat_map(|fields| fields.values())
+                .chain(items(value)),
+        );
+    }
+    all
+}
+
 /// What a dashboard has for Prometheus.
 #[derive(Default)]
 struct Contents<'j> {
@@ -77,7 +100,9 @@ impl<'j> Contents<'j> {
             _ => text(&value["datasource"]["type"]),
         };
         let is_variable = source.starts_with('$');
-        if !(source.contains("prometheus") || is_variable || ["", "datasource"].contains(&source)) {
+        let speaks_promql = source.contains("prometheus")
+            || source.starts_with("victoriametrics") && !source.contains("logs");
+        if !(speaks_promql || is_variable || ["", "datasource"].contains(&source)) {
             return;
         }
         let query = text(&value["expr"]);
@@ -106,25 +131,37 @@ impl Dashboard {
         contents
     }
 
-    /// Returns the texts that may select metrics, with their variables unfilled: those of the panels, and all that define a variable.
+    /// Returns the texts that may select metrics, with their variables unfilled: those of the panels of any data source, and all that define a variable.
     pub(crate) fn texts(&self) -> Vec<&str> {
-        let mut all = Vec::from_iter(self.contents().queries.into_iter().map(|(_, query)| query));
-        let mut left = vec![
-            &self.0["templating"],
-            &self.0["variables"],
-            &self.0["annotations"],
-        ];
-        while let Some(value) = left.pop() {
-            all.extend(value.as_str());
-            left.extend(
-                value
-                    .as_object()
-                    .into_iter()
-                    .flat_map(|fields| fields.values()),
-            );
-            left.extend(items(value));
-        }
-        all
+        let of_panels = with_descendants(&self.0)
+            .into_iter()
+            .map(|value| &value["expr"]);
+        let others = ["templating", "variables", "annotations"]
+            .into_iter()
+            .flat_map(|name| with_descendants(&self.0[name]));
+        of_panels.chain(others).filter_map(Value::as_str).collect()
+    }
+
+    /// Returns the queries that fill variables.
+    pub(crate) fn variable_queries(&self) -> Vec<VariableQuery<'_>> {
+        let variables = items(&self.0["templating"]["list"])
+            .iter()
+            .chain(items(&self.0["variables"]).iter().map(|one| &one["spec"]));
+        let all = variables.flat_map(|variable| {
+            with_descendants(&variable["query"])
+                .into_iter()
+                .filter_map(Value::as_str)
+                .map(move |query| VariableQuery {
+                    place: format!(
+                        "${} of the dashboard {}",
+                        text(&variable["name"]),
+                        text(&self.0["title"])
+                    ),
+                    query,
+                    regex: text(&variable["regex"]),
+                })
+        });
+        all.collect()
     }
 
     /// Returns the places of the panels that the file only refers to. An export for sharing includes them.
