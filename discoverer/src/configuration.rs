@@ -13,7 +13,7 @@ use futures::future::OptionFuture;
 use parking_lot::Mutex;
 use runtime::{Chain, Offload};
 use tokio::{sync::watch, time::Instant};
-use tracing::{error, info};
+use tracing::{error, info, warn};
 
 use crate::{
     bundle::{parse, parser_input, warn_without_effect},
@@ -85,6 +85,8 @@ pub(crate) struct Reloader {
     pub(crate) group: Group,
     pub(crate) leases: LeaseTable,
     pub(crate) metrics: Arc<Metrics>,
+    /// The teams file with which this process has started, until the group has decided about it.
+    pub(crate) teams_of_start: watch::Sender<Option<proto::v1::TeamsFile>>,
 }
 
 impl ConfigSource {
@@ -134,6 +136,11 @@ impl Reloader {
     pub(crate) async fn reload(&self) -> Result<u64, ReloadError> {
         let loaded = self.source.load(None).await;
         self.metrics.reloaded(loaded.is_ok());
+        if loaded.is_err()
+            && let Some(bundle) = self.with_teams(self.source.valid_teams().await.as_ref())
+        {
+            self.commit(bundle).await?;
+        }
         self.commit(loaded?).await
     }
 
@@ -144,6 +151,11 @@ impl Reloader {
                 self.metrics.reloaded(false);
             }
             checked?;
+            teams::warn_of_doubts(file);
+        } else if self.group.current().has_teams() {
+            warn!(
+                "the leader has no --teams.file, so teams end, and every caller reads all series"
+            );
         }
         let outcome = self.group.write(&Command::SetConfig(bundle)).await?;
         let state = self.group.current();
@@ -163,11 +175,20 @@ impl Reloader {
     pub(crate) async fn watch(
         &self,
         interval: Option<Duration>,
+        leadership: watch::Receiver<Leadership>,
+    ) {
+        tokio::join!(biased; self.end_start(), self.watch_files(interval, leadership));
+    }
+
+    async fn watch_files(
+        &self,
+        interval: Option<Duration>,
         mut leadership: watch::Receiver<Leadership>,
     ) {
         let mut previous: Option<ConfigBundle> = None;
         // The first read counts as a change, since the files may have changed while no discoverer ran.
         let mut pending = true;
+        let mut teams = teams::Watched::default();
         let (mut reported_error, mut settled_at) = (String::new(), Instant::now());
         loop {
             let read_at = Instant::now();
@@ -176,6 +197,7 @@ impl Reloader {
             match OptionFuture::from(load).await {
                 None => {}
                 Some(Ok(loaded)) => {
+                    self.follow_teams(&mut teams, loaded.teams.clone()).await;
                     if previous.is_none() || !reported_error.is_empty() {
                         // Set even if there is nothing to commit, since the files are valid.
                         self.metrics.reloaded(true);
@@ -197,6 +219,15 @@ impl Reloader {
                         error!(error = %text, "configuration rejected");
                         self.metrics.reloaded(false);
                         reported_error = text;
+                    }
+                    let alone = self
+                        .follow_teams(&mut teams, self.source.valid_teams().await)
+                        .await;
+                    let leads = matches!(*leadership.borrow(), Leadership::Own(_));
+                    if let Some(bundle) = alone.filter(|_| leads)
+                        && let Err(failed) = self.commit(bundle).await
+                    {
+                        error!(error = %Chain(&failed), "teams file not committed");
                     }
                 }
             }

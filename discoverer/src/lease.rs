@@ -4,6 +4,7 @@
 //! heard from anybody, and treats no member as unhealthy before a full lease has passed.
 mod clocks;
 mod table;
+mod teams;
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -25,6 +26,8 @@ pub struct Leases {
     /// When the first ingester offered a state to restore, and the newest version of all offers.
     pub offers: Option<(Duration, u64)>,
     pub(crate) clocks: Clocks,
+    /// The last result of [`Self::team_groups`], with its time.
+    merged_groups: Option<(Duration, Vec<proto::v1::TeamGroups>)>,
 }
 
 #[derive(Clone, Debug)]
@@ -52,6 +55,8 @@ pub struct Load {
     pub knows_teams: bool,
     /// The active series of each team, in the shards of which it is the first healthy replica.
     pub team_series: HashMap<String, u64>,
+    /// The active series of the teams with a limit, in all its groups.
+    pub team_groups: Vec<proto::v1::TeamGroups>,
 }
 
 /// The health of a member, as far as its lease shows.
@@ -117,28 +122,6 @@ impl Leases {
         (self.by_node.get(&node)).is_some_and(|lease| lease.load.knows_teams)
     }
 
-    /// Returns the active series of each team on those of `nodes` that have a lease at `now`. `None` until all have had the time to report.
-    pub fn team_series(
-        &self,
-        nodes: impl Iterator<Item = NodeId>,
-        now: Duration,
-    ) -> Option<HashMap<String, u64>> {
-        let mut sums = HashMap::new();
-        for node in nodes {
-            match self.status(node, now) {
-                LeaseStatus::Unknown => return None,
-                // The next replicas of its shards count them.
-                LeaseStatus::Expired => {}
-                LeaseStatus::Valid => {
-                    for (team, n_series) in &self.by_node[&node].load.team_series {
-                        *sums.entry(team.clone()).or_default() += n_series;
-                    }
-                }
-            }
-        }
-        Some(sums)
-    }
-
     /// Returns the number of series of each shard: the largest number that one of its replicas reported.
     pub fn series_by_shard(&self) -> Vec<u64> {
         let mut series = vec![0; N_SHARDS];
@@ -178,24 +161,6 @@ mod tests {
             leases.renew(NodeId(node), Duration::ZERO, load);
         }
         assert_eq!(retention(&leases), Some(Millis::from_seconds(7)));
-    }
-
-    #[test]
-    fn the_series_of_a_team_are_those_of_the_ingesters_with_a_lease() {
-        let (mut leases, seconds) = (Leases::default(), Duration::from_secs);
-        let sum = |leases: &Leases, now| {
-            let all = leases.team_series([1, 2].map(NodeId).into_iter(), seconds(now));
-            all.map(|all| all["shop"])
-        };
-        for (node, now, n_series) in [(1, 0, 5), (2, 4, 7)] {
-            assert_eq!(sum(&leases, now), None);
-            let load = Load {
-                team_series: [("shop".to_owned(), n_series)].into(),
-                ..Load::default()
-            };
-            leases.renew(NodeId(node), seconds(now), load);
-        }
-        assert_eq!([5, 11].map(|now| sum(&leases, now)), [Some(12), Some(7)]);
     }
 
     #[test]

@@ -157,6 +157,7 @@ pub fn run(
         let _exposed = components.exposed.add(registry);
         let leases = LeaseTable::new();
         let reloader = Reloader {
+            teams_of_start: watch::Sender::new(config_source.valid_teams().await),
             source: config_source,
             group: group.clone(),
             leases: leases.clone(),

@@ -14,6 +14,7 @@
 mod archive;
 mod args;
 mod batches;
+mod census;
 mod ending;
 mod error;
 mod forward;
@@ -49,6 +50,7 @@ pub use storage::state::FAMILY as STORE_FAMILY;
 
 use crate::{
     archive::{Archive, ArchiveMetrics},
+    census::Census,
     ending::Ending,
     forward::{ForwardMetrics, Forwarding},
     limits::SeriesLimiter,
@@ -103,7 +105,15 @@ pub fn run(
 
         let Identity { id, http, grpc, .. } = &settings.member.identity;
         info!(id, http, grpc, "ingester starting");
+        let census = Census::begin(
+            Arc::clone(&limiter),
+            Arc::clone(&storage),
+            components.clone(),
+            &saved,
+        )
+        .await;
         let load = Arc::new(LoadStats {
+            limiter: Arc::clone(&limiter),
             storage: Arc::clone(&storage),
             targets: targets.clone(),
             lacking_shards: repair_metrics.lacking_shards.clone(),
@@ -116,9 +126,12 @@ pub fn run(
             Membership::start(&mut tasks, &components, &settings.member, past, move || {
                 reported.current()
             });
-        let refresh = load.refresh(Arc::clone(&limiter), membership.clone(), load_metrics);
-        let teams = load::follow_teams(Arc::clone(&limiter), membership.clone());
-        tasks.spawn_until_stopped("teams", teams);
+        let refresh = load.refresh(load_metrics);
+        let teams = census.run(
+            membership.clone(),
+            targets.clone(),
+            settings.is_only_ingester,
+        );
         let cluster = deletions::apply(
             &mut tasks,
             storage.db.clone(),
@@ -208,6 +221,7 @@ pub fn run(
         tasks.spawn_until_stopped("shipping", ship::run(shipping));
         tasks.spawn("remote write", |stop| forwarding.run(replica, stop));
         tasks.spawn_until_stopped("load", refresh);
+        tasks.spawn_until_stopped("teams", teams);
         serve::start(&mut tasks, &serving, &membership, listeners.grpc);
         let _registration = node
             .components

@@ -1,4 +1,5 @@
 //! Limits for new series. When one is reached, new series are rejected and counted; existing series are not affected.
+mod account;
 mod teams;
 
 use std::collections::HashMap;
@@ -7,6 +8,10 @@ use model::{GroupKey, Labels, Millis, Timestamp};
 use parking_lot::Mutex;
 
 use self::teams::TeamLimiter;
+pub(crate) use self::{
+    account::{ByGroup, Demand},
+    teams::{Claim, Payer},
+};
 use crate::metrics::{ByReason, Reason, Registrar};
 
 /// The period of `--limits.max-new-series-per-minute`.
@@ -131,25 +136,25 @@ impl SeriesLimiter {
 
     /// Returns true if any limit is set.
     pub(crate) fn is_enabled(&self) -> bool {
-        self.limits != Limits::default() || self.teams.is_enabled()
+        self.limits != Limits::default() || self.teams.file().is_some()
     }
 
-    /// Admits and counts a new series. `job` is the scrape job of its target; `None` if the series was pushed.
-    /// The team of the labels `payer` is charged, if there are any.
+    /// Admits and counts a series. `job` is the scrape job of its target; `None` if the series was pushed.
+    /// Its team decides about its `claim`. The flags apply if it is `new` to memory.
     pub(crate) fn admit(
         &self,
         job: Option<&str>,
-        payer: Option<&Labels>,
-        labels: &Labels,
+        claim: Option<Claim<'_>>,
+        new: Option<&Labels>,
         now: Timestamp,
     ) -> Result<(), LimitError> {
-        let admitted = self
-            .check_labels(labels)
-            .and_then(|()| {
-                let admitted = payer.map_or(Ok(()), |payer| self.teams.admit(payer));
-                admitted.map_err(LimitError::ActiveSeriesOfTeam)
+        let by_flags = || {
+            new.map_or(Ok(()), |labels| {
+                self.check_labels(labels)
+                    .and_then(|()| self.count(job, now))
             })
-            .and_then(|()| self.count(job, now));
+        };
+        let admitted = claim.map_or_else(by_flags, |claim| self.teams.admit(claim, &by_flags));
         admitted.inspect_err(|error| {
             let reason = error.reason();
             self.n_rejected.get_or_create(&Reason { reason }).inc();
@@ -212,7 +217,7 @@ impl SeriesLimiter {
 
     /// Sets the number of series in the last scrape of a target.
     pub(crate) fn set_target_series(&self, key: GroupKey, job: &str, n_series: u64) {
-        if self.limits.max_active_series_per_job == 0 && !self.teams.is_enabled() {
+        if self.limits.max_active_series_per_job == 0 {
             return;
         }
         let mut counts = self.counts.lock();
@@ -223,11 +228,6 @@ impl SeriesLimiter {
         } else {
             counts.targets.insert(key, (job.to_owned(), n_series));
         }
-    }
-
-    /// Returns the number of series in the last scrape of a target, if a limit depends on it.
-    pub(crate) fn target_series(&self, key: GroupKey) -> u64 {
-        self.counts.lock().targets.get(&key).map_or(0, |(_, n)| *n)
     }
 
     /// Counts the active series of each job from the last scrapes of its targets. Forgets keys for which `is_target` is
@@ -267,7 +267,7 @@ mod tests {
             },
             &mut Registrar::default(),
         );
-        let admit = |job, pod, now| limiter.admit(job, None, &series(pod), at(now));
+        let admit = |job, pod, now| limiter.admit(job, None, Some(&series(pod)), at(now));
         assert_eq!(admit(Some("a"), "1", 0), Ok(()));
         assert_eq!(admit(Some("a"), "2", 1), Ok(()));
         let of_job = Err(LimitError::ActiveSeriesOfJob(2));
@@ -283,16 +283,19 @@ mod tests {
         assert_eq!(admit(Some("a"), "5", 62), Ok(()));
         assert_eq!(admit(Some("a"), "1234", 63), Err(LimitError::LabelValue(3)));
         let long = Labels::from_pairs([("__name__", "m"), ("namespace", "1")]);
-        let rejected = limiter.admit(None, None, &long, at(64));
+        let rejected = limiter.admit(None, None, Some(&long), at(64));
         assert_eq!(rejected, Err(LimitError::LabelName(8)));
         let many = Labels::from_pairs([("__name__", "m"), ("a", "1"), ("b", "1")]);
-        let rejected = limiter.admit(None, None, &many, at(64));
+        let rejected = limiter.admit(None, None, Some(&many), at(64));
         assert_eq!(rejected, Err(LimitError::Labels(2)));
     }
 
     #[test]
     fn without_limits_all_series_are_admitted() {
         let limiter = SeriesLimiter::new(Limits::default(), &mut Registrar::default());
-        assert_eq!(limiter.admit(Some("a"), None, &series("1"), at(0)), Ok(()));
+        assert_eq!(
+            limiter.admit(Some("a"), None, Some(&series("1")), at(0)),
+            Ok(())
+        );
     }
 }

@@ -5,8 +5,7 @@ use std::{
     time::Duration,
 };
 
-use cluster::{Cluster, CommittedTeams, Load, Membership, TeamsCache};
-use model::{NodeId, Shard};
+use cluster::Load;
 use parking_lot::Mutex;
 use prometheus_client::{
     encoding::EncodeLabelSet,
@@ -30,6 +29,7 @@ const PERIOD: Duration = Duration::from_secs(10);
 pub(crate) struct LoadStats {
     pub(crate) storage: Arc<Storage>,
     pub(crate) targets: Targets,
+    pub(crate) limiter: Arc<SeriesLimiter>,
     pub(crate) lacking_shards: Gauge,
     /// The part that is collected periodically.
     pub(crate) collected: Mutex<Load>,
@@ -39,7 +39,10 @@ impl LoadStats {
     /// Returns the number of targets that are scraped now, including those that have moved to another ingester and are
     /// about to be dropped, with the series counts of the last refresh.
     pub(crate) fn current(&self) -> Load {
+        let (team_series, team_groups) = self.limiter.teams.report();
         Load {
+            team_series,
+            team_groups,
             is_disk_failing: self.storage.disk.is_failing(),
             n_targets: self.targets.n_scraped() as u64,
             n_lacking_shards: self.lacking_shards.get().unsigned_abs(),
@@ -50,12 +53,7 @@ impl LoadStats {
     }
 
     /// Collects statistics periodically.
-    pub(crate) async fn refresh(
-        self: Arc<Self>,
-        limiter: Arc<SeriesLimiter>,
-        membership: Membership,
-        metrics: LoadMetrics,
-    ) {
+    pub(crate) async fn refresh(self: Arc<Self>, metrics: LoadMetrics) {
         let mut ticks = ticks(PERIOD);
         loop {
             ticks.tick().await;
@@ -66,47 +64,10 @@ impl LoadStats {
             let targets = self.targets.all();
             metrics.set(&stats, &targets);
             let keys: HashSet<_> = targets.iter().map(|state| state.key).collect();
-            limiter.set_active_series(stats.n_active_series);
-            limiter.recount_jobs(|key| keys.contains(&key));
+            self.limiter.set_active_series(stats.n_active_series);
+            self.limiter.recount_jobs(|key| keys.contains(&key));
             self.targets.prune_metadata();
-            let (own, node) = (Arc::clone(&limiter), *membership.node().borrow());
-            let cluster = Arc::clone(&membership.cluster().borrow());
-            let recount = move |db: &Tsdb| {
-                let series = |key| own.target_series(key);
-                let targets = (targets.iter())
-                    .map(|one| (one.key.shard(), &one.target.labels, series(one.key)));
-                (own.teams).recount(db, |shard| is_first(&cluster, node, shard), targets)
-            };
-            let team_series = self.storage.with_db(recount).await;
-            *self.collected.lock() = Load {
-                team_series,
-                ..series_load(&stats)
-            };
-        }
-    }
-}
-
-fn is_first(cluster: &Cluster, node: Option<NodeId>, shard: Shard) -> bool {
-    cluster.map().is_some() && cluster.replicas.healthy(shard).next() == node
-}
-
-/// Gives `limiter` the committed teams, and the series that they have on other ingesters.
-pub(crate) async fn follow_teams(limiter: Arc<SeriesLimiter>, membership: Membership) {
-    let (mut cluster, mut others) = (membership.cluster(), membership.team_series());
-    let cache = TeamsCache::default();
-    loop {
-        limiter
-            .teams
-            .set_teams(match cache.of(&cluster.borrow_and_update()) {
-                CommittedTeams::Some(teams) => Some(teams),
-                CommittedTeams::None | CommittedTeams::Unknown => None,
-            });
-        limiter.teams.set_others(others.borrow_and_update().clone());
-        tokio::select! {
-            biased;
-            Ok(()) = cluster.changed() => {}
-            Ok(()) = others.changed() => {}
-            else => return std::future::pending().await,
+            *self.collected.lock() = series_load(&stats);
         }
     }
 }

@@ -5,39 +5,45 @@
 //! ```
 //!
 //! `docs/guides/teams.md` has what users can rely on.
+mod claims;
 mod grants;
 mod kubernetes;
 mod login;
 mod oidc;
+mod refusals;
+mod remembered;
 mod signatures;
 
 use std::{sync::Arc, time::Duration};
 
-use axum::http::HeaderMap;
+use axum::http::{HeaderMap, request::Parts};
 use cluster::{Cluster, CommittedTeams, TeamsCache};
-use config::{TeamLabels, TeamLimits, Teams};
-use model::{Millis, Timestamp};
+use config::{TeamLimits, Teams};
+use model::{Matcher, Millis, Timestamp};
 use parking_lot::Mutex;
 use runtime::Components;
 use tokio::{sync::watch, time::timeout};
 use tracing::warn;
 use web::Caller;
 
-pub(crate) use self::grants::Choices;
 use self::{
     grants::Grants,
     login::{Login, Verifiers},
+    refusals::RefusalLog,
 };
-use crate::metrics::{AccessMetrics, ByReason};
+pub(crate) use self::{
+    grants::{Choices, Grant},
+    refusals::{Origin, Refusal},
+};
+use crate::{
+    metrics::{AccessMetrics, ByReason},
+    visible::Visible,
+};
 
 /// The header that chooses among the teams of a caller.
 const TEAM_HEADER: &str = "x-scope-orgid";
 /// How long a request waits for the first configuration, which follows a start at once.
 const STARTUP: Duration = Duration::from_secs(2);
-/// The same complaint is logged once in this time.
-const LOG_PAUSE: Millis = Millis::from_seconds(60);
-/// The most complaints that are logged in that time.
-const MAX_LOGGED: usize = 100;
 /// For this long after a request, its ignored header is reported.
 const NOTICE_LIFETIME: Millis = Millis::from_seconds(3600);
 
@@ -50,7 +56,7 @@ pub(crate) enum Class {
     Write,
     /// Every login, since the answer is the same for all.
     Login,
-    /// Admins. The route is about the installation, and works without a configuration.
+    /// Admins. The route is about the installation.
     Status,
     /// Admins. The route acts on the series of all teams.
     Admin,
@@ -69,34 +75,21 @@ pub(crate) struct Access {
     pub(crate) file: Option<Arc<Teams>>,
     /// `None` if the request is for all series.
     pub(crate) teams: Option<ChosenTeams>,
+    /// Set for a write in a dry run, which gets the labels of its teams, but may also have other series.
+    pub(crate) dry_run: Option<Origin>,
 }
 
 /// The teams for which a request is made.
 #[derive(Clone, Debug)]
 pub(crate) struct ChosenTeams {
-    /// One at least. The first one pays for queries.
-    pub(crate) names: Vec<String>,
-    pub(crate) labels: TeamLabels,
-    /// Those of the first team.
+    /// The [IDs](Grant::id) of one team at least.
+    pub(crate) ids: Vec<String>,
+    /// A series of these teams matches one of them.
+    pub(crate) selectors: Vec<Vec<Matcher>>,
+    /// Who pays for queries.
+    pub(crate) payer: String,
+    /// Those of the payer.
     pub(crate) limits: TeamLimits,
-}
-
-/// Why a request is not answered.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Refusal {
-    /// There are no teams, and the web configuration demands a password.
-    #[error("Unauthorized")]
-    NoPassword,
-    #[error("{0}")]
-    Unauthenticated(String),
-    #[error("{0}")]
-    Forbidden(String),
-    /// The teams of the request cannot be used as they are.
-    #[error("{0}")]
-    Choice(String),
-    /// Nobody can tell now. Senders keep their samples after that, unlike after the others.
-    #[error("{0}")]
-    Unavailable(String),
 }
 
 /// Checks all requests of a querier.
@@ -106,8 +99,7 @@ pub(crate) struct Guard {
     is_dry_run: bool,
     teams: TeamsCache,
     verifiers: Mutex<Verifiers>,
-    /// The complaints that were logged lately.
-    logged: Mutex<Vec<(Timestamp, String)>>,
+    log: RefusalLog,
     /// When a request has last named a team without effect.
     header_ignored_at: Mutex<Option<Timestamp>>,
     metrics: AccessMetrics,
@@ -126,7 +118,7 @@ impl Guard {
             is_dry_run,
             teams: TeamsCache::default(),
             verifiers: Mutex::default(),
-            logged: Mutex::default(),
+            log: RefusalLog::default(),
             header_ignored_at: Mutex::default(),
             metrics,
         }
@@ -137,42 +129,93 @@ impl Guard {
         &self,
         class: Class,
         caller: &Caller,
-        headers: &HeaderMap,
+        request: &Parts,
     ) -> Result<Access, Refusal> {
-        let is_about_series = matches!(class, Class::Read | Class::Write | Class::Admin);
-        let file = self
-            .file(is_about_series || caller.lacks_password())
-            .await?;
-        let is_enforced = file.is_some() && !self.is_dry_run;
-        if caller.lacks_password() && !is_enforced {
+        let file = self.file(class, caller).await?;
+        if caller.lacks_password() && (file.is_none() || self.is_dry_run) {
             return Err(Refusal::NoPassword);
         }
-        let open = || Access {
-            login: caller.user.as_ref().map(|user| format!("user:{user}")),
+        let (headers, user) = (
+            &request.headers,
+            caller.user.as_ref().map(|user| format!("user:{user}")),
+        );
+        let mut open = Access {
+            login: user,
             ..Access::default()
         };
         let Some(file) = file else {
-            if is_about_series && headers.contains_key(TEAM_HEADER) {
+            if matches!(class, Class::Read | Class::Write | Class::Admin)
+                && headers.contains_key(TEAM_HEADER)
+            {
                 self.report_ignored_header();
             }
-            return Ok(open());
+            return Ok(open);
         };
+        let grants = self.grants(Arc::clone(&file), caller, headers).await;
         let access = async {
-            let grants = self.grants(file, caller, headers).await?;
-            grants.access(class, headers).await
+            grants
+                .as_ref()
+                .map_err(Refusal::clone)?
+                .access(class, headers)
+                .await
+        }
+        .await;
+        let origin = || {
+            Origin::of(
+                grants
+                    .as_ref()
+                    .map_or_else(|_| open.login.clone(), Grants::name),
+                caller,
+                request,
+            )
         };
-        let access = access
-            .await
-            .inspect_err(|refusal| self.report(class, refusal));
-        if is_enforced { access } else { Ok(open()) }
+        if let Err(refusal) = &access {
+            self.report(&origin(), refusal);
+        }
+        if !self.is_dry_run {
+            return access;
+        }
+        // What is stored outlasts a dry run. Without their labels, the series of two teams would become one for good.
+        if class == Class::Write {
+            open.dry_run = Some(origin());
+            open.teams = match access {
+                Ok(access) => access.teams,
+                Err(refusal @ Refusal::Unavailable(_)) => return Err(refusal),
+                Err(_) => grants::as_named(&file, headers)?,
+            };
+        }
+        Ok(open)
     }
 
-    /// Fails if a request for something that is no route, such as a page, lacks a password. With teams, these are open, so that a page can ask for a token.
-    pub(crate) async fn admit_to_page(&self, caller: &Caller) -> Result<(), Refusal> {
-        if caller.lacks_password() && (self.is_dry_run || self.file(true).await?.is_none()) {
-            return Err(Refusal::NoPassword);
+    /// Fails if a request lacks a password that the web configuration demands. With teams, pages are open, so that they can ask for a token.
+    pub(crate) async fn demand_password(
+        &self,
+        caller: &Caller,
+        request: &Parts,
+    ) -> Result<(), Refusal> {
+        if !caller.lacks_password() {
+            return Ok(());
         }
-        Ok(())
+        match self.file(Class::Login, caller).await? {
+            Some(_) if !self.is_dry_run => return Ok(()),
+            Some(file) => self.rehearse(file, caller, request).await,
+            None => {}
+        }
+        Err(Refusal::NoPassword)
+    }
+
+    /// Logs what another login than a password would get after the dry run, so that tokens and certificates can be tried.
+    async fn rehearse(&self, file: Arc<Teams>, caller: &Caller, request: &Parts) {
+        let grants = self.grants(file, caller, &request.headers).await;
+        let origin = Origin::of(grants.as_ref().ok().and_then(Grants::name), caller, request);
+        match async { grants?.summary().await }.await {
+            Ok(summary) => self.log.write(
+                &origin,
+                &Refusal::Unauthenticated(summary),
+                "request needs a password only because of --teams.dry-run",
+            ),
+            Err(refusal) => self.report(&origin, &refusal),
+        }
     }
 
     /// Returns the teams among which the caller may choose, under the enforced `file`.
@@ -185,6 +228,23 @@ impl Guard {
         self.grants(file, caller, headers).await?.choices().await
     }
 
+    /// Returns true if the caller may read the teams that `headers` choose, under the enforced `file`.
+    pub(crate) async fn may_read(
+        &self,
+        file: Arc<Teams>,
+        caller: &Caller,
+        headers: &HeaderMap,
+    ) -> bool {
+        async {
+            self.grants(file, caller, headers)
+                .await?
+                .access(Class::Read, headers)
+                .await
+        }
+        .await
+        .is_ok()
+    }
+
     /// Returns when a request has last named a team without effect, if that was lately.
     pub(crate) fn header_ignored_at(&self) -> Option<Timestamp> {
         let now = self.components.clock.now();
@@ -193,11 +253,14 @@ impl Guard {
             .filter(|_| matches!(self.committed(), CommittedTeams::None))
     }
 
-    /// Returns the teams file, if it is known and enforced.
-    pub(crate) fn enforced(&self) -> Option<Arc<Teams>> {
-        match self.committed() {
-            CommittedTeams::Some(file) if !self.is_dry_run => Some(file),
-            _ => None,
+    /// Returns what a rule may read that is confined to the series `own`: everything only if there are certainly no teams.
+    pub(crate) fn confine(&self, own: Vec<Matcher>) -> Visible {
+        let cluster = Arc::clone(&self.cluster.borrow());
+        match self.teams.of(&cluster) {
+            _ if self.is_dry_run => Visible::default(),
+            CommittedTeams::None if !cluster.awaits_teams => Visible::default(),
+            CommittedTeams::Some(file) => Visible::only(&[own], file.shared_metrics.as_ref()),
+            _ => Visible::only(&[own], None),
         }
     }
 
@@ -205,8 +268,9 @@ impl Guard {
         self.teams.of(&self.cluster.borrow())
     }
 
-    /// Returns the teams file. If it `is_needed`, fails while nobody can tell whether there is one.
-    async fn file(&self, is_needed: bool) -> Result<Option<Arc<Teams>>, Refusal> {
+    /// Returns the teams file. Fails while nobody can tell which one holds, unless the answer shows nothing of the cluster.
+    async fn file(&self, class: Class, caller: &Caller) -> Result<Option<Arc<Teams>>, Refusal> {
+        let is_needed = !matches!(class, Class::Login | Class::Metrics) || caller.lacks_password();
         let is_configured = |cluster: &Arc<Cluster>| cluster.config.is_some();
         if is_needed && !is_configured(&self.cluster.borrow()) {
             let mut cluster = self.cluster.clone();
@@ -214,16 +278,18 @@ impl Guard {
         }
         let cluster = Arc::clone(&self.cluster.borrow());
         let why = match self.teams.of(&cluster) {
-            CommittedTeams::Some(file) => return Ok(Some(file)),
-            _ if cluster.awaits_teams && !self.is_dry_run => {
+            _ if cluster.awaits_teams && (!self.is_dry_run || class == Class::Write) => {
                 "--teams.file is not in force yet; if this lasts, check that all discoverers have the flag, and read the log of their leader"
             }
+            CommittedTeams::Some(file) => return Ok(Some(file)),
             CommittedTeams::None => return Ok(None),
             _ if is_configured(&cluster) => "this querier cannot read the teams file; upgrade it",
             _ if !is_needed => return Ok(None),
             _ if cluster.version == 0 => {
                 "no discoverer has reported the members of the cluster yet"
             }
+            // The discoverer has no teams file, and these routes help to find out why it has no configuration.
+            _ if class == Class::Status => return Ok(None),
             _ => "the configuration is not known yet",
         };
         Err(Refusal::Unavailable(why.to_owned()))
@@ -240,40 +306,32 @@ impl Guard {
         Ok(Grants { file, login })
     }
 
-    fn report(&self, class: Class, refusal: &Refusal) {
-        let reason = match refusal {
-            Refusal::NoPassword | Refusal::Unauthenticated(_) => "unauthenticated",
-            Refusal::Forbidden(_) => "forbidden",
-            Refusal::Choice(_) => "choice",
-            Refusal::Unavailable(_) => "unavailable",
-        };
-        (self.metrics.refusals.get_or_create(&ByReason { reason })).inc();
-        if !self.is_news(format!("{class:?} {refusal}")) {
-            return;
-        }
-        if self.is_dry_run {
-            warn!(?class, error = %refusal, "request would be refused without --teams.dry-run");
-        } else {
-            warn!(?class, error = %refusal, "request refused");
-        }
+    /// Counts and logs that a request is refused, or would be.
+    pub(crate) fn report(&self, origin: &Origin, refusal: &Refusal) {
+        self.metrics
+            .refusals
+            .get_or_create(&ByReason {
+                reason: refusal.reason(),
+            })
+            .inc();
+        self.log.write(
+            origin,
+            refusal,
+            if self.is_dry_run {
+                "request would be refused without --teams.dry-run"
+            } else {
+                "request refused"
+            },
+        );
     }
 
     fn report_ignored_header(&self) {
         self.metrics.ignored_headers.inc();
         *self.header_ignored_at.lock() = Some(self.components.clock.now());
-        if self.is_news(TEAM_HEADER.to_owned()) {
+        if self.log.is_news(TEAM_HEADER) {
             warn!(
                 "X-Scope-OrgID is ignored without --teams.file, so all tenants share their series"
             );
         }
-    }
-
-    /// Returns true if `complaint` should be logged now.
-    fn is_news(&self, complaint: String) -> bool {
-        let (mut logged, now) = (self.logged.lock(), self.components.clock.now());
-        logged.retain(|(at, _)| now - *at < LOG_PAUSE && !at.is_ahead_of(now));
-        let is_news = logged.len() < MAX_LOGGED && logged.iter().all(|(_, old)| *old != complaint);
-        logged.extend(is_news.then_some((now, complaint)));
-        is_news
     }
 }

@@ -51,12 +51,12 @@ mod usage;
 mod whoami;
 mod write;
 
-use std::{collections::HashMap, ops::Deref, sync::Arc};
+use std::{ops::Deref, sync::Arc};
 
 use ::cluster::Discoverers;
 use axum::{Router, http::StatusCode, middleware, routing::get};
 use model::Timestamp;
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 pub(crate) use error::ApiError;
@@ -70,7 +70,7 @@ pub(crate) use reply::{Answered, Reply};
 use crate::{
     Settings,
     access::{Access, Guard},
-    query::Engine,
+    query::{Engine, TeamPlaces},
 };
 
 /// The state of a handler, made for its request.
@@ -95,7 +95,7 @@ pub(crate) struct ApiState {
     /// Reads all series, for answers that depend on those of other teams.
     pub(crate) whole: Engine,
     /// The active series of each team.
-    pub(crate) team_series: watch::Receiver<HashMap<String, u64>>,
+    pub(crate) team_series: watch::Receiver<Option<proto::v1::TeamSeries>>,
     /// Calls the leading discoverer.
     pub(crate) discoverers: Discoverers,
     /// Accepts remote writes.
@@ -105,7 +105,7 @@ pub(crate) struct ApiState {
     /// The time at which the querier started.
     pub(crate) started: Timestamp,
     /// One for each remote read that may run.
-    pub(crate) remote_reads: Arc<Semaphore>,
+    pub(crate) remote_reads: TeamPlaces,
     pub(crate) replays: Replays,
     pub(crate) notifications: Notifications,
     /// Stops the process.

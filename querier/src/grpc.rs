@@ -10,7 +10,6 @@ use tonic::{Request, Response, Status};
 use crate::{
     access::Guard,
     query::{Answer, Completeness, Engine, Query, QueryError},
-    visible::Visible,
 };
 
 /// Answers with the query engine.
@@ -27,9 +26,8 @@ impl Querier for Service {
     ) -> Result<Response<v1::InstantResponse>, Status> {
         let request = request.into_inner();
         let mut engine = self.engine.clone();
-        if let Some((own, file)) = request.confined_to.zip(self.guard.enforced()) {
-            let own = Vec::<Matcher>::try_from(&own)?;
-            engine.reader.visible = Visible::only(&own, file.shared_metrics.as_ref());
+        if let Some(own) = &request.confined_to {
+            engine.reader.visible = self.guard.confine(Vec::<Matcher>::try_from(own)?);
         }
         let query = Query {
             text: request.query,
@@ -66,7 +64,7 @@ fn status(error: QueryError) -> Status {
         // The same query may succeed on other data.
         QueryError::Eval(_) => Status::failed_precondition(text),
         QueryError::Timeout(_) => Status::deadline_exceeded(text),
-        QueryError::Unavailable(_) | QueryError::QueueFull(_) => Status::unavailable(text),
+        QueryError::Unavailable(_) | QueryError::QueueFull(..) => Status::unavailable(text),
     }
 }
 

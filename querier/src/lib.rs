@@ -48,7 +48,7 @@ use futures::{FutureExt as _, future::BoxFuture};
 use prometheus_client::registry::Registry;
 use proto::v1::{activity_server::ActivityServer, querier_server::QuerierServer};
 use runtime::{Components, ListenError, Readiness, TaskError, Tasks, base_router, serve_grpc};
-use tokio::sync::{Semaphore, watch};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
@@ -150,10 +150,10 @@ pub fn run(
                 settings.limits.subscribers,
             ),
             replays: api::Replays::default(),
-            remote_reads: Arc::new(Semaphore::new(match settings.limits.concurrent_reads {
-                0 => Semaphore::MAX_PERMITS,
+            remote_reads: query::TeamPlaces::new(match settings.limits.concurrent_reads {
+                0 => usize::MAX,
                 n => n,
-            })),
+            }),
             shutdown,
             guard,
             whole: engine.clone(),

@@ -31,19 +31,19 @@ use runtime::{Components, MemoryShare, RequestMemory};
 use tokio::{sync::watch, time::Instant};
 use tracing::Instrument as _;
 
-pub(crate) use self::asker::Asker;
 use self::{
     activity::{Activity, Running},
     execution::Execution,
     queue::{Place, Queue},
 };
+pub(crate) use self::{asker::Asker, queue::TeamPlaces};
 use crate::{
     QuerySettings, Strategy,
     cache::Cache,
     configuration::Configuration,
     metrics::{ByOutcome, ByTeam, Metrics, Outcome},
     read::{DataState, ReadError, Reader, explain::Explanation},
-    read_counts::ReadCounts,
+    read_counts::{ReadCounts, is_search},
     visible::Visible,
 };
 
@@ -137,11 +137,9 @@ pub(crate) enum QueryError {
     /// The query reached its timeout in the given phase.
     #[error("query timed out in {0}")]
     Timeout(&'static str),
-    /// The caller has so many queries in the queue.
-    #[error(
-        "{0} queries of this client are waiting already; send fewer at once, or raise --query.max-concurrency"
-    )]
-    QueueFull(usize),
+    /// The caller has so many queries in the queue, because of this setting.
+    #[error("{0} queries of this client are waiting already; send fewer at once, or raise {1}")]
+    QueueFull(usize, &'static str),
     /// Ingesters that are needed did not answer.
     #[error("{0}")]
     Unavailable(String),
@@ -247,7 +245,7 @@ impl Engine {
 
     /// Returns an engine that reads only `visible` series, under the limits of `asker`.
     pub(crate) fn for_asker(&self, asker: Asker, visible: Visible) -> Self {
-        let limited = asker.teams.first().zip(asker.limits.query_memory);
+        let limited = asker.payer.as_ref().zip(asker.limits.query_memory);
         let memory = limited.map(|(team, max)| {
             let mut all = self.team_memory.lock();
             all.retain(|_, share| Arc::strong_count(share) > 1);
@@ -270,6 +268,16 @@ impl Engine {
         if let Some(counts) = self.read_counts.as_ref().filter(|_| self.asker.is_counted) {
             counts.add(selectors, &self.asker.reader, &self.asker.teams.join("|"));
         }
+    }
+
+    /// Like [`Self::count_reads`], for a list of labels or series. Searching for a part of a name is no use of all that is found.
+    pub(crate) fn count_listed(&self, selectors: &[Vec<Matcher>]) {
+        let is_dashboard = self.asker.reader.starts_with("dashboard:");
+        self.count_reads(
+            selectors
+                .iter()
+                .filter(|selector| is_dashboard || !is_search(selector)),
+        );
     }
 
     /// Returns the series that this engine reads.
@@ -317,8 +325,8 @@ impl Engine {
         let answer = answer.unwrap_or(Err(EvalError::Canceled.into()));
         record.n_samples = answer.as_ref().map_or(0, |one| one.costs.samples.total);
         self.log(&query, &answer).await;
-        if let Err(QueryError::QueueFull(_) | QueryError::Eval(EvalError::TooMuchMemory)) = &answer
-            && let Some(team) = self.asker.teams.first().cloned()
+        if let Err(QueryError::QueueFull(..) | QueryError::Eval(EvalError::TooMuchMemory)) = &answer
+            && let Some(team) = self.asker.payer.clone()
         {
             (self
                 .metrics
@@ -334,7 +342,7 @@ impl Engine {
             Err(QueryError::Eval(EvalError::Canceled)) => Outcome::Canceled,
             Err(QueryError::Eval(_)) => Outcome::Execution,
             Err(QueryError::Timeout(_)) => Outcome::Timeout,
-            Err(QueryError::Unavailable(_) | QueryError::QueueFull(_)) => Outcome::Unavailable,
+            Err(QueryError::Unavailable(_) | QueryError::QueueFull(..)) => Outcome::Unavailable,
         };
         answer
     }
@@ -423,7 +431,7 @@ impl Engine {
         self.parse_by(text, deadline, promql::parse_selector).await
     }
 
-    /// Parses `text` with `parse`. If that may take long, it runs off the reactor as one of the concurrent queries.
+    /// Parses `text` with `parse`. If that may take long, it runs off the reactor. Whoever has a parser waits for nothing else.
     async fn parse_by<T: Send + 'static>(
         &self,
         text: &str,
@@ -434,11 +442,10 @@ impl Engine {
             return Ok(parse(text));
         }
         let parser = self.parsers.enter(&self.asker, deadline).await?;
-        let permit = self.permits.enter(&self.asker, deadline).await?;
         let text = text.to_owned();
         let work = move || {
             // Released when the work ends, even if the caller is gone.
-            let _permits = (parser, permit);
+            let _parser = parser;
             parse(&text)
         };
         let parsed = tokio::time::timeout_at(deadline, self.components.offload.run(work)).await;
@@ -477,7 +484,7 @@ impl Drop for Record<'_> {
         metrics.queries.get_or_create(&ByOutcome { outcome }).inc();
         let seconds = self.running.begun.elapsed().as_secs_f64();
         metrics.query_duration.observe(seconds);
-        if let Some(team) = self.running.asker.teams.first().cloned() {
+        if let Some(team) = self.running.asker.payer.clone() {
             let team = ByTeam { team };
             metrics.team_queries.get_or_create(&team).inc();
             metrics

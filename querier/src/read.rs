@@ -14,6 +14,7 @@ pub(crate) mod explain;
 mod fanout;
 mod fetch;
 mod gaps;
+mod restricted;
 mod sources;
 mod tiers;
 
@@ -186,16 +187,18 @@ impl Reader {
         let Some(range) = range_of(request.selections) else {
             return Ok(self.empty_response());
         };
-        let restricted = (!self.visible.is_all()).then(|| {
-            let mut all = request.selections.to_vec();
-            all.iter_mut()
-                .for_each(|one| self.visible.restrict(&mut one.matchers));
-            all
-        });
-        let request = Request {
-            selections: restricted.as_deref().unwrap_or(request.selections),
-            ..request
-        };
+        if self.visible.is_all() {
+            return self.read_tiers(request, range).await;
+        }
+        Box::pin(self.read_restricted(request, range)).await
+    }
+
+    /// Reads from the disks, the archive or both.
+    async fn read_tiers(
+        &self,
+        request: Request<'_>,
+        range: TimeRange,
+    ) -> Result<Response, ReadError> {
         if self
             .last_tiers()
             .is_none_or(|tiers| !tiers.needs_archive(range))

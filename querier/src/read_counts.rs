@@ -38,6 +38,15 @@ pub(crate) fn name_matchers(selector: &[Matcher]) -> Vec<&Matcher> {
     }
 }
 
+/// Returns true if `selector` asks for the metrics whose names contain something, as a search box does.
+pub(crate) fn is_search(selector: &[Matcher]) -> bool {
+    let names = name_matchers(selector);
+    let contains = |one: &&Matcher| {
+        one.value().trim_start_matches("(?i)").starts_with(".*") && one.value().ends_with(".*")
+    };
+    !names.is_empty() && names.iter().all(contains)
+}
+
 /// Returns the text of a selector.
 pub(crate) fn selector_text<'a>(matchers: impl IntoIterator<Item = &'a Matcher>) -> String {
     let text = |one: &Matcher| {

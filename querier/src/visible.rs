@@ -9,17 +9,21 @@ pub(crate) struct Visible(Option<Arc<Restriction>>);
 
 #[derive(Debug)]
 struct Restriction {
-    own: Vec<Matcher>,
+    /// One selector at least. A series may match any of them.
+    own: Vec<Vec<Matcher>>,
     shared_metrics: Option<Matcher>,
     /// Both as text.
     key: Arc<str>,
 }
 
 impl Visible {
-    /// Returns the series that pass `own`, and the metrics whose names pass `shared_metrics`.
-    pub(crate) fn only(own: &[Matcher], shared_metrics: Option<&Matcher>) -> Self {
+    /// Returns the series that match a selector of `own`, and the metrics whose names pass `shared_metrics`.
+    pub(crate) fn only(own: &[Vec<Matcher>], shared_metrics: Option<&Matcher>) -> Self {
         let quoted = |matcher: &Matcher| format!("{:?}{matcher}", matcher.name());
-        let texts = Vec::from_iter(own.iter().map(quoted));
+        let texts = Vec::from_iter(
+            own.iter()
+                .map(|selector| Vec::from_iter(selector.iter().map(quoted))),
+        );
         Self(Some(Arc::new(Restriction {
             key: format!("{texts:?}{shared_metrics:?}").into(),
             own: own.to_vec(),
@@ -36,14 +40,15 @@ impl Visible {
         self.0.as_ref().map(|only| Arc::clone(&only.key))
     }
 
-    /// Returns the matchers of the caller's own series, targets and alerts.
-    pub(crate) fn own(&self) -> &[Matcher] {
-        self.0.as_ref().map_or(&[], |only| &only.own)
+    /// Returns the selectors of the caller's own series, targets and alerts.
+    fn own(&self) -> &[Vec<Matcher>] {
+        static ALL: [Vec<Matcher>; 1] = [Vec::new()];
+        self.0.as_ref().map_or(&ALL, |only| &only.own)
     }
 
     /// Returns true if a target, an alert or a rule with `labels` is the caller's own.
     pub(crate) fn has(&self, labels: &Labels) -> bool {
-        Matcher::all_match(self.own(), labels)
+        self.own().iter().any(|own| Matcher::all_match(own, labels))
     }
 
     /// Returns true if `rule` is the caller's own, in a group with the labels `of_group`.
@@ -54,21 +59,40 @@ impl Visible {
     ) -> bool {
         let value = |name: &str| rule.labels.get(name).or(of_group.get(name));
         let passes = |one: &Matcher| one.matches(value(one.name()).map_or("", String::as_str));
-        self.own().iter().all(passes)
+        self.own().iter().any(|own| own.iter().all(passes))
     }
 
-    /// Makes a selector match only visible series. One that names a shared metric stays as it is.
-    pub(crate) fn restrict(&self, selector: &mut Vec<Matcher>) {
+    /// Returns selectors that together match the caller's own series among those of `selector`. There is one at least.
+    pub(crate) fn own_part(&self, selector: &[Matcher]) -> Vec<Vec<Matcher>> {
+        let excludes = |own: &Matcher| {
+            selector.iter().any(|one| {
+                one.op() == MatchOp::Equal && one.name() == own.name() && !own.matches(one.value())
+            })
+        };
+        let mut possible =
+            Vec::from_iter(self.own().iter().filter(|own| !own.iter().any(excludes)));
+        if possible.is_empty() {
+            possible.push(&self.own()[0]);
+        }
+        possible
+            .into_iter()
+            .map(|own| [selector, own].concat())
+            .collect()
+    }
+
+    /// Like [`Self::own_part`], but a selector that names a shared metric stays as it is.
+    pub(crate) fn restrict(&self, selector: &[Matcher]) -> Vec<Vec<Matcher>> {
         let shared = self
             .0
             .as_ref()
             .and_then(|only| only.shared_metrics.as_ref());
-        if !shared
+        if shared
             .zip(exact_name(selector))
             .is_some_and(|(shared, name)| shared.matches(name))
         {
-            selector.extend_from_slice(self.own());
+            return vec![selector.to_vec()];
         }
+        self.own_part(selector)
     }
 
     /// Returns the selectors for a list of all visible series that match one of `selectors`. No selectors stand for all series.
@@ -80,14 +104,13 @@ impl Visible {
             selectors.push(Vec::new());
         }
         let mut restricted = Vec::new();
-        for mut selector in selectors {
+        for selector in selectors {
             if let Some(shared) = &only.shared_metrics
                 && exact_name(&selector).is_none()
             {
                 restricted.push([&selector[..], std::slice::from_ref(shared)].concat());
             }
-            self.restrict(&mut selector);
-            restricted.push(selector);
+            restricted.extend(self.restrict(&selector));
         }
         restricted
     }

@@ -38,6 +38,8 @@ pub(crate) struct ValidatedRequest {
     pub(crate) n_refused: u64,
     /// The reason for the first rejected sample.
     pub(crate) reason: Option<String>,
+    /// In a dry run of teams: the reason for the first series that would be rejected.
+    pub(crate) reason_after_dry_run: Option<String>,
     /// Empty unless HA pairs are configured.
     pub(crate) origins: Origins,
     /// The series whose samples must be added to their totals, which are then written.
@@ -166,6 +168,8 @@ impl<'a> Validator<'a> {
         if ha.is_some() || self.team.is_some() {
             let mut pairs = remote::label_pairs(labels)?;
             self.team.inspect(|team| team.complete(&mut pairs));
+            // A series that is refused must not make its sender look like a relay of several pairs.
+            let ha = ha.filter(|_| !self.team.is_some_and(|team| team.refuses(&pairs)));
             let team = self.team.map(|team| team.name.as_str());
             sender = ha.and_then(|ha| self.valid.origins.count(ha, team, &pairs, series));
             let replica_label = sender.and(ha).map(|ha| ha.replica_label.as_bytes());
@@ -212,14 +216,17 @@ impl<'a> Validator<'a> {
             return Ok(());
         }
         let decoded = remote::decode_labels(encoded);
-        if let (Some(team), Ok(labels)) = (self.team, &decoded)
-            && let Some(needed) = team.check(labels)
-        {
-            let name = &team.name;
-            valid.reject(n_samples, || {
-                format!("{labels} was rejected: the series of the team {name} need {needed}")
-            });
-            return Ok(());
+        let outside = self
+            .team
+            .filter(|team| decoded.as_ref().is_ok_and(|labels| !team.has(labels)));
+        if let (Some(team), Ok(labels)) = (outside, &decoded) {
+            if !team.is_dry_run {
+                valid.reject(n_samples, || team.refusal(labels));
+                return Ok(());
+            }
+            valid
+                .reason_after_dry_run
+                .get_or_insert_with(|| team.refusal(labels));
         }
         match decoded {
             Ok(labels) if delta_nanos.is_some() => {
@@ -229,7 +236,9 @@ impl<'a> Validator<'a> {
             }
             Ok(labels) => {
                 let id = SeriesId::of(&labels);
-                self.cache.insert(key, id, self.now);
+                if outside.is_none() {
+                    self.cache.insert(key, id, self.now);
+                }
                 self.with_labels.insert(id.fingerprint);
                 if let Some(checked) = valid.check(labels, series, latest) {
                     valid.n_samples += (checked.samples.len() + checked.histograms.len()) as u64;

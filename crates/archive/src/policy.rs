@@ -68,6 +68,14 @@ impl Policy {
         })
     }
 
+    /// Returns the selector of each rule.
+    pub fn selectors(&self) -> impl Iterator<Item = &[Matcher]> {
+        self.rules
+            .iter()
+            .map(|rule| &rule.matchers[..])
+            .filter(|matchers| !matchers.is_empty())
+    }
+
     /// Returns true if both keep the same, whatever their comments and layout.
     pub fn is_like(&self, other: &Self) -> bool {
         let essence = |policy: &Self| {

@@ -50,7 +50,7 @@ pub use reads::{Aggregation, Pin, ReadBatch, ReadBatches, ReadMode, SummaryReque
 pub use role::{check_role, role_name};
 pub use seen::Seen;
 pub use state::{Cluster, ring_members};
-pub use teams::{CommittedTeams, TeamsCache, check_release};
+pub use teams::{CommittedTeams, MAX_TEAM_GROUPS, TeamsCache, check_release};
 pub use usage::{MEMORY_PER_SERIES, USAGE_READS, USAGE_RECORDING, is_usage_metric};
 pub use watch::follow;
 pub use write::{KnownSeries, Push, PushedSeries, WriteError, WriteOutcome, write, write_observed};

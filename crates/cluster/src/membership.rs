@@ -35,6 +35,8 @@ pub struct Load {
     pub is_shadow: bool,
     /// The active series of each team, in the shards of which an ingester is the first healthy replica.
     pub team_series: HashMap<String, u64>,
+    /// The active series of the teams with a limit, in all groups of an ingester.
+    pub team_groups: Vec<v1::TeamGroups>,
 }
 
 /// This process as a member of the cluster. Clones share their state.
@@ -43,7 +45,7 @@ pub struct Membership {
     discoverers: Discoverers,
     node: watch::Receiver<Option<NodeId>>,
     renewed: watch::Receiver<Option<Renewal>>,
-    team_series: watch::Receiver<HashMap<String, u64>>,
+    team_series: watch::Receiver<Option<v1::TeamSeries>>,
     cluster: watch::Receiver<Arc<Cluster>>,
     is_stopping: watch::Sender<bool>,
     is_foreign: watch::Receiver<bool>,
@@ -95,7 +97,7 @@ impl Membership {
         .with_ingesters(&settings.ingesters);
         let (node_to, node) = watch::channel(None);
         let (renewed_to, renewed) = watch::channel(None);
-        let (team_series_to, team_series) = watch::channel(HashMap::new());
+        let (team_series_to, team_series) = watch::channel(None);
         let (is_foreign_to, is_foreign) = watch::channel(false);
         let is_stopping = watch::Sender::new(false);
         let cluster = follow_after(
@@ -171,8 +173,8 @@ impl Membership {
         (cluster.version >= renewed.version).then_some(renewed.sent_at)
     }
 
-    /// Returns the active series of each team on the other members, as a leader has last reported them.
-    pub fn team_series(&self) -> watch::Receiver<HashMap<String, u64>> {
+    /// Returns the active series of each team, as a leader has last reported them.
+    pub fn team_series(&self) -> watch::Receiver<Option<v1::TeamSeries>> {
         self.team_series.clone()
     }
 

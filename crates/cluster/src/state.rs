@@ -25,7 +25,7 @@ pub struct Cluster {
     pub config: Option<Arc<v1::ConfigBundle>>,
     /// Whether the configuration files were invalid when the watched discoverer last read them.
     pub has_reload_failed: bool,
-    /// Whether the watched discoverer has a teams file while `config` has none. Queriers then admit nobody.
+    /// Whether the watched discoverer has a teams file that `config` lacks yet. Queriers then admit nobody.
     pub awaits_teams: bool,
     /// The name of the leading discoverer, or empty.
     pub leader: String,

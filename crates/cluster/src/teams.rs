@@ -9,6 +9,9 @@ use tracing::error;
 
 use crate::Cluster;
 
+/// The most groups whose numbers of series a heartbeat or its answer carries for the limits of teams. Each takes about 10 bytes.
+pub const MAX_TEAM_GROUPS: usize = 200_000;
+
 /// What the state of the cluster says about teams.
 #[derive(Clone, Debug)]
 pub enum CommittedTeams {
@@ -33,9 +36,14 @@ struct Parsed {
 impl TeamsCache {
     /// Returns the teams of `cluster`. They stay the same `Arc` as long as the file does not change.
     pub fn of(&self, cluster: &Cluster) -> CommittedTeams {
-        let Some(config) = &cluster.config else {
-            return CommittedTeams::Unknown;
-        };
+        cluster
+            .config
+            .as_ref()
+            .map_or(CommittedTeams::Unknown, |config| self.of_config(config))
+    }
+
+    /// Like [`Self::of`], for a configuration.
+    pub fn of_config(&self, config: &Arc<v1::ConfigBundle>) -> CommittedTeams {
         let mut parsed = self.0.lock();
         let teams = match &*parsed {
             Some(last) if Arc::ptr_eq(&last.config, config) => return last.teams.clone(),

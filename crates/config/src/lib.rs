@@ -83,7 +83,10 @@ pub use secret::Secret;
 pub use selector::{is_dns_subdomain, is_kubernetes_name};
 pub use size::{Bytes, parse_bytes, parse_size};
 pub use storage::{Retention, Storage};
-pub use teams::{KubernetesLogins, OidcLogins, Principal, Team, TeamLabels, TeamLimits, Teams};
+pub use teams::{
+    KubernetesLogins, OidcLogins, Principal, Team, TeamLabels, TeamLimits, Teams,
+    doubt_about_pattern,
+};
 pub use text::{decode_text, read_text};
 pub use tracing::{Tracing, TracingClient};
 pub use web::{ClientAuth, RateLimit, ServerTls, WebConfig};

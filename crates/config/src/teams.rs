@@ -1,14 +1,16 @@
 //! The file of `--teams.file`: which labels make up each team, who belongs to it, and its limits.
+mod doubts;
 mod labels;
 mod logins;
 #[cfg(test)]
 mod tests;
 
-use std::path::Path;
+use std::{collections::HashMap, path::Path};
 
 use model::{Labels, METRIC_NAME, MatchOp, Matcher, quote::quote};
 
 pub use self::{
+    doubts::doubt_about_pattern,
     labels::TeamLabels,
     logins::{KubernetesLogins, OidcLogins, Principal},
 };
@@ -28,8 +30,8 @@ pub struct Teams {
     pub metrics_readers: Vec<Principal>,
     /// If this is set, each namespace is a team.
     pub kubernetes: Option<KubernetesLogins>,
-    /// The issuer whose tokens are accepted.
-    pub oidc: Option<OidcLogins>,
+    /// The issuers whose tokens are accepted.
+    pub oidc: Vec<OidcLogins>,
     /// If this is set, each value of the label is a team that only admins can choose.
     pub org_id_label: Option<String>,
     /// Matches the names of the metrics that every team may read whole.
@@ -38,6 +40,8 @@ pub struct Teams {
     pub limits: TeamLimits,
     /// In the order of the file.
     pub teams: Vec<Team>,
+    /// The index of each of them.
+    by_name: HashMap<String, usize>,
 }
 
 /// A team that the file names.
@@ -81,9 +85,7 @@ impl Teams {
         let kubernetes = fields.section("kubernetes", "teams.Kubernetes", |fields| {
             KubernetesLogins::read(fields, directory)
         })?;
-        let oidc = fields.section("oidc", "teams.OIDC", |fields| {
-            OidcLogins::read(fields, directory)
-        })?;
+        let oidc = OidcLogins::read_all(fields.node("oidc"), directory)?;
         let mut teams = Self {
             admins: Vec::new(),
             metrics_readers: Vec::new(),
@@ -95,6 +97,7 @@ impl Teams {
             shared_metrics: shared_metrics(fields.node("shared_metrics"))?,
             limits: TeamLimits::default().with(&mut fields)?,
             teams: Vec::new(),
+            by_name: HashMap::new(),
         };
         let nodes = ["admins", "metrics_readers", "teams"].map(|name| fields.node(name));
         // An error in a section of logins comes first, since it would make their principals look wrong.
@@ -106,6 +109,7 @@ impl Teams {
             let mut named = Fields::new(node, "teams.Teams")?;
             for (name, line, node) in named.take_matching(|_| true) {
                 let team = teams.team(name, line, node)?;
+                teams.by_name.insert(name.to_owned(), teams.teams.len());
                 teams.teams.push(team);
             }
             named.finish()?;
@@ -116,12 +120,24 @@ impl Teams {
         Ok(teams)
     }
 
-    /// Returns the team with this name, if the file has it.
-    pub fn named(&self, name: &str) -> Option<&Team> {
-        self.teams.iter().find(|team| team.name == name)
+    /// Like [`Self::parse`], for people.
+    ///
+    /// # Errors
+    /// A message that names the line.
+    pub fn check(text: &str, path: &Path) -> Result<Self, String> {
+        Self::parse(text, path).map_err(|cause| match cause {
+            // The messages of all other errors name their lines.
+            Error::Invalid { line, .. } => format!("line {line}: {cause}"),
+            _ => cause.to_string(),
+        })
     }
 
-    /// Returns the limits of the team `name`, which may also be a namespace or a value of `org_id_label`.
+    /// Returns the team with this name, if the file has it.
+    pub fn named(&self, name: &str) -> Option<&Team> {
+        self.teams.get(*self.by_name.get(name)?)
+    }
+
+    /// Returns the limits of the team `name`, which may also be the [ID of a value](Self::id_of_value).
     pub fn limits_of(&self, name: &str) -> TeamLimits {
         self.named(name).map_or(self.limits, |team| team.limits)
     }
@@ -134,15 +150,35 @@ impl Teams {
     }
 
     /// Returns the team that is charged for a target or a pushed series with `labels`: the first one that they belong to.
-    pub fn payer<'a>(&'a self, labels: &'a Labels) -> Option<&'a str> {
+    pub fn payer(&self, labels: &Labels) -> Option<String> {
         let has = |matchers: &[Matcher]| Matcher::all_match(matchers, labels);
         let named = self.teams.iter().find(|team| has(team.labels.matchers()));
-        named.map(|team| team.name.as_str()).or_else(|| {
-            let by_label = self.team_labels().filter(|(_, matchers)| has(matchers));
-            by_label
-                .map(|(name, _)| labels.value(name))
-                .find(|value| !value.is_empty())
+        named.map(|team| team.name.clone()).or_else(|| {
+            let (label, _) = self
+                .team_labels()
+                .find(|(label, matchers)| !labels.value(label).is_empty() && has(matchers))?;
+            Some(self.id_of_value(label, labels.value(label)))
         })
+    }
+
+    /// Returns what tells the team of one `value` of a [team label](Self::team_labels) from all others: the value, or `label=value` if
+    /// a team of the file has that name, or if it is a tenant and a namespace could have it.
+    pub fn id_of_value(&self, label: &str, value: &str) -> String {
+        if self.named(value).is_some()
+            || self
+                .kubernetes
+                .as_ref()
+                .is_some_and(|namespaces| namespaces.label != label)
+        {
+            format!("{label}={value}")
+        } else {
+            value.to_owned()
+        }
+    }
+
+    /// Returns true if any team has a limit of series.
+    pub fn limits_series(&self) -> bool {
+        self.limits.series.is_some() || self.teams.iter().any(|team| team.limits.series.is_some())
     }
 
     fn team(&self, name: &str, line: usize, node: &Node) -> Result<Team, Error> {
@@ -174,16 +210,27 @@ impl Teams {
     fn principals(&self, node: Option<&Node>) -> Result<Vec<Principal>, Error> {
         let read = |node: &Node| {
             let principal = Principal::decode(node)?;
-            let section = match principal {
-                Principal::Oidc(_) | Principal::Group(_) if self.oidc.is_none() => "oidc",
+            let needed = match &principal {
+                Principal::Oidc { issuer, .. } | Principal::Group { issuer, .. }
+                    if self.oidc.iter().all(|one| one.name != *issuer) =>
+                {
+                    match issuer.as_str() {
+                        _ if self.oidc.is_empty() => "the section oidc".to_owned(),
+                        "" => format!(
+                            "the name of its issuer, as in group/{}:NAME",
+                            self.oidc[0].name
+                        ),
+                        name => format!("an issuer with the name {}", quote(name)),
+                    }
+                }
                 Principal::Kubernetes(_) | Principal::KubernetesGroup(_)
                     if self.kubernetes.is_none() =>
                 {
-                    "kubernetes"
+                    "the section kubernetes".to_owned()
                 }
                 _ => return Ok(principal),
             };
-            Err(node.invalid(format!("{principal} needs the section {section}")))
+            Err(node.invalid(format!("{principal} needs {needed}")))
         };
         node.into_iter().flat_map(Node::items).map(read).collect()
     }
@@ -205,8 +252,12 @@ impl TeamLimits {
     /// Returns these limits, changed by the field `limits` of `fields`. There, 0 sets no limit.
     fn with(self, fields: &mut Fields<'_>) -> Result<Self, Error> {
         let changed = fields.section("limits", "teams.Limits", |fields| {
-            let size =
-                |node: &Node| parse_size(&String::decode(node)?).map_err(|e| node.invalid(e));
+            let size = |node: &Node| {
+                let mut text = String::decode(node)?;
+                // Kubernetes writes 1Gi.
+                text.extend(text.ends_with('i').then_some('B'));
+                parse_size(&text).map_err(|e| node.invalid(e))
+            };
             let memory = fields.node("query_memory").map(size).transpose()?;
             let limit = |own: Option<u64>, default| own.or(default).filter(|limit| *limit > 0);
             Ok(Self {

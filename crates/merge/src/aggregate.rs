@@ -160,7 +160,7 @@ impl<'g, R: Fn(GroupKey) -> ReadResult<'g>> GroupSource<'_, 'g, R> {
             let mut size = GroupSize::default();
             slices
                 .groups
-                .get(key)
+                .get(&(*key, 0))
                 .into_iter()
                 .flatten()
                 .for_each(|slice| size.add(slice));
@@ -178,7 +178,7 @@ impl<'g, R: Fn(GroupKey) -> ReadResult<'g>> GroupSource<'_, 'g, R> {
         for key in keys {
             let slices = (self.groups.read_whole)(*key, windows)?;
             all.groups
-                .extend((!slices.is_empty()).then_some((*key, slices)));
+                .extend((!slices.is_empty()).then_some(((*key, 0), slices)));
             (self.check)(0)?;
         }
         Ok(all)

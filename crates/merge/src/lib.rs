@@ -38,7 +38,9 @@ mod thinned;
 
 use std::{collections::BTreeMap, ops::Range};
 
-use model::{GroupKey, GroupSlice, Labels, Omitted, Sample, Series, SeriesSlice, TimeRange};
+use model::{
+    GroupKey, GroupSlice, Labels, Matcher, Omitted, Sample, Series, SeriesSlice, TimeRange,
+};
 use promql::{
     EvalError,
     source::{SelectionSize, SeriesVisitor},
@@ -116,7 +118,8 @@ const MAX_COMPARED: usize = 16;
 /// The slices of one selection, from all ingesters.
 #[derive(Debug, Default)]
 pub struct Slices {
-    groups: BTreeMap<GroupKey, Vec<GroupSlice>>,
+    /// By group, and by the number of the selector if [several were joined](Self::join).
+    groups: BTreeMap<(GroupKey, usize), Vec<GroupSlice>>,
 }
 
 impl Slices {
@@ -147,9 +150,32 @@ impl Slices {
         thinned::needs_merge(self.groups.values())
     }
 
+    /// Returns the series that match any of `selectors`, from the slices of each. The slices of different selectors are no replicas of each other.
+    pub fn join(selectors: &[Vec<Matcher>], all: impl Iterator<Item = Self>) -> Self {
+        let mut joined = Self::default();
+        for (number, of_selector) in all.enumerate() {
+            let is_new = |series: &SeriesSlice| {
+                !selectors[..number]
+                    .iter()
+                    .any(|earlier| Matcher::all_match(earlier, &series.labels))
+            };
+            for ((group, _), mut slices) in of_selector.groups {
+                slices
+                    .iter_mut()
+                    .for_each(|slice| slice.series.retain(is_new));
+                // A scraped row without the series may win its slot.
+                slices.retain(|slice| !group.is_pushed() || !slice.series.is_empty());
+                joined
+                    .groups
+                    .extend((!slices.is_empty()).then_some(((group, number), slices)));
+            }
+        }
+        joined
+    }
+
     /// Adds a slice, and drops it or others if their samples are duplicates.
     pub fn add(&mut self, slice: GroupSlice) -> Dropped {
-        let slices = self.groups.entry(slice.group).or_default();
+        let slices = self.groups.entry((slice.group, 0)).or_default();
         // Omitted samples cannot be compared.
         if slices.is_empty()
             || slices.len() > MAX_COMPARED

@@ -1,7 +1,8 @@
 //! A scraped group in memory: its dictionaries and its head, the rows that are not in a segment yet.
-use model::{GroupKey, Labels, Millis, RowHeader, Timestamp};
+use model::{GroupKey, Labels, Millis, Outcome, RowHeader, Timestamp};
 
 use crate::{
+    activity::MAX_SILENCE,
     db::MAX_AHEAD,
     dictionary::Dictionary,
     error::TsdbError,
@@ -46,7 +47,9 @@ pub(crate) struct Group {
     /// The number of rows at which the group is flushed.
     pub(crate) flush_threshold: usize,
     /// The number of series in the newest row.
-    pub(crate) n_active: usize,
+    pub(crate) n_newest: usize,
+    /// The slot and the number of series of the newest row that is no failed scrape, if memory has had one.
+    pub(crate) last_page: Option<(Timestamp, usize)>,
     /// True once the group was removed from the table of groups. Whoever still has it must look it up again.
     pub(crate) evicted: bool,
 }
@@ -76,7 +79,8 @@ impl Group {
             last_slot: None,
             interval: None,
             flush_threshold: first_threshold as usize,
-            n_active: 0,
+            n_newest: 0,
+            last_page: None,
             evicted: false,
         }
     }
@@ -139,6 +143,16 @@ impl Group {
         let wait = Millis::new(interval.saturating_mul(INACTIVE_INTERVALS)).max(MIN_INACTIVE);
         self.last_slot
             .is_some_and(|last| last + wait < now || last > now + MAX_AHEAD)
+    }
+
+    /// Returns the number of [active](crate::activity) series, unless only the disk knows it.
+    pub(crate) fn n_active(&self, now: Timestamp) -> Option<u64> {
+        if self.is_inactive(now) {
+            return Some(0);
+        }
+        let (slot, n_series) = self.last_page?;
+        let is_down_for_long = self.last_slot > Some(slot + MAX_SILENCE);
+        Some(if is_down_for_long { 0 } else { n_series as u64 })
     }
 
     /// Returns the dictionaries that no row of the head uses and no later row is expected to use.
@@ -206,7 +220,10 @@ impl Group {
     fn note_newest(&mut self, row: &HeadRow) {
         let slot = row.header.slot;
         if self.last_slot.is_none_or(|last| slot >= last) {
-            self.n_active = row.values.len();
+            self.n_newest = row.values.len();
+            if row.header.stamp.outcome != Outcome::Failed {
+                self.last_page = Some((slot, self.n_newest));
+            }
             let previous = self.last_slot.filter(|last| *last < slot);
             self.interval = previous.map(|last| slot - last).or(self.interval);
             self.last_slot = Some(slot);

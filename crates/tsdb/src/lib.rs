@@ -18,6 +18,7 @@
 //! [`Tsdb::pack`] writes rows as an object for a bucket, which [`pack`] reads.
 //!
 //! The crate has no clock, no async runtime and no file access: callers pass `now` and the store.
+mod activity;
 mod block;
 pub mod codec;
 mod db;
@@ -36,6 +37,7 @@ mod thin;
 mod tombstone;
 mod volume;
 
+pub use activity::{Activity, is_active};
 pub use codec::DecodeError;
 pub use db::{
     AppendOutcome, Arrival, DamagedRange, DelayedDeletion, DiskShare, EncodedRow, Export, FORMAT,

@@ -22,6 +22,7 @@ use hashbrown::{HashTable, hash_table::Entry};
 use model::{Fingerprint, GroupKey, Labels, Sample, Timestamp};
 
 use crate::{
+    activity::{Activity, MAX_SILENCE, is_active},
     dictionary::Dictionary,
     keys::FamilyKind,
     row::{DictionaryId, Ordinal},
@@ -49,6 +50,8 @@ pub(crate) struct PushedGroup {
     pub(crate) digest: RunningDigest,
     /// What memory lacks of this group. It counts in place of the bound for the whole database while both have the same version.
     pub(crate) hidden: Option<Hidden>,
+    /// The starts and transfers since [`Self::set_recalled`]. Each may have left recent samples that no page knows.
+    pub(crate) n_unrecalled: u32,
     /// The location of each series, in the last page that contains it.
     locations: HashTable<SeriesLocation>,
 }
@@ -78,6 +81,8 @@ pub(crate) struct Page {
     pub(crate) fingerprints: Vec<Fingerprint>,
     /// The newest sample of each series, if it is known.
     newest: Vec<Option<Sample>>,
+    /// The newest sample of each series that a start or a transfer has left on disk. Only for [activity](crate::activity), and mostly empty.
+    recalled: Vec<Option<Sample>>,
     pub(crate) head: HeadSamples,
     /// The sequence numbers of the log records of the head, by generation.
     pub(crate) records: BTreeMap<i64, Vec<u64>>,
@@ -101,6 +106,7 @@ impl PushedGroup {
             evicted: false,
             digest,
             hidden: None,
+            n_unrecalled: 0,
             locations: HashTable::new(),
         }
     }
@@ -114,6 +120,70 @@ impl PushedGroup {
     /// Returns true if any page contains the series.
     pub(crate) fn has(&self, series: Fingerprint) -> bool {
         self.find_in_any_page(series).is_some()
+    }
+
+    /// Returns whether a series is active.
+    pub(crate) fn activity(&self, series: Fingerprint, now: Timestamp) -> Activity {
+        self.find_in_any_page(series)
+            .map_or(Activity::Absent, |location| self.activity_at(location, now))
+    }
+
+    /// Returns the IDs that the active series have in the index.
+    pub(crate) fn active_ids(&self, now: Timestamp) -> impl Iterator<Item = u32> {
+        let active = self
+            .locations
+            .iter()
+            .filter(move |location| self.activity_at(**location, now) == Activity::Active);
+        active.filter_map(|location| {
+            self.pages[location.page as usize]
+                .dictionary
+                .series_ids
+                .get(usize::from(location.ordinal))
+                .copied()
+        })
+    }
+
+    fn activity_at(
+        &self,
+        SeriesLocation { page, ordinal }: SeriesLocation,
+        now: Timestamp,
+    ) -> Activity {
+        let page = &self.pages[page as usize];
+        let recalled = page.recalled.get(usize::from(ordinal)).copied().flatten();
+        match recalled
+            .into_iter()
+            .chain(page.newest(ordinal))
+            .max_by_key(|sample| sample.at)
+        {
+            Some(newest) if is_active(newest, now) => Activity::Active,
+            None if self.n_unrecalled > 0 => Activity::Uncertain,
+            _ => Activity::Inactive,
+        }
+    }
+
+    /// Tells the pages the `newest` stored sample of each series.
+    pub(crate) fn set_recalled(&mut self, newest: Vec<(Fingerprint, Sample)>) {
+        for (series, sample) in newest {
+            if let Some(SeriesLocation { page, ordinal }) = self.find_in_any_page(series) {
+                let page = &mut self.pages[page as usize];
+                page.recalled.resize(page.newest.len(), None);
+                page.recalled[usize::from(ordinal)] = Some(sample);
+            }
+        }
+    }
+
+    /// Frees the recalled samples that are too old to matter.
+    pub(crate) fn forget_recalled(&mut self, now: Timestamp) {
+        for page in &mut self.pages {
+            if page
+                .recalled
+                .iter()
+                .flatten()
+                .all(|sample| sample.at < now - MAX_SILENCE)
+            {
+                page.recalled = Vec::new();
+            }
+        }
     }
 
     /// Returns the labels of a series in any page.
@@ -242,6 +312,7 @@ impl Page {
                 .map(|labels| labels.fingerprint())
                 .collect(),
             newest: vec![None; dictionary.len()],
+            recalled: Vec::new(),
             closed: dictionary.damaged,
             dictionary,
             head: HeadSamples::default(),
@@ -284,10 +355,13 @@ impl Page {
         std::mem::take(&mut self.records)
     }
 
-    /// Returns the number of series with a sample since `since` whose newest sample is no staleness marker.
-    pub(crate) fn n_active(&self, since: Timestamp) -> usize {
-        let is_active = |s: &&Sample| s.at >= since && !model::is_stale_nan(s.value);
-        self.newest.iter().flatten().filter(is_active).count()
+    /// Returns the number of series that are active by what this page knows.
+    pub(crate) fn n_active(&self, now: Timestamp) -> usize {
+        self.newest
+            .iter()
+            .flatten()
+            .filter(|newest| is_active(**newest, now))
+            .count()
     }
 
     fn is_mostly_silent(&self, since: Timestamp) -> bool {

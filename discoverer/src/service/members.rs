@@ -107,6 +107,7 @@ impl Service {
             usage: request.usage.clone(),
             knows_teams: request.knows_teams,
             team_series: request.team_series.clone(),
+            team_groups: request.team_groups.clone(),
         };
         let time = self.clock.machine_time();
         let (is_committing, majority) = self.leases.with(|leases, now| {
@@ -130,11 +131,20 @@ impl Service {
         let others = state.ingesters().map(|(other, _)| other);
         let others = others.filter(|other| *other != node);
         let team_series = (state.has_teams()).then(|| {
-            self.leases
-                .with(|leases, now| leases.team_series(others, now))
+            self.leases.with(|leases, now| {
+                let is_ingester = member.is_some_and(|member| member.role == Role::Ingester);
+                Some(v1::TeamSeries {
+                    by_team: leases.team_series(others, now)?,
+                    groups: if is_ingester {
+                        leases.team_groups(now)
+                    } else {
+                        Vec::new()
+                    },
+                })
+            })
         });
         Ok(v1::HeartbeatResponse {
-            team_series: (team_series.flatten()).map(|by_team| v1::TeamSeries { by_team }),
+            team_series: team_series.flatten(),
             has_left: false,
             has_reload_failed: Some(self.reloader.metrics.has_reload_failed()),
             majority_time_millis: majority.map(|offset| (time + offset).as_millis()),

@@ -30,6 +30,7 @@ pub(super) struct StateUpdates {
     knows_teams: bool,
     state: watch::Receiver<Arc<State>>,
     leadership: watch::Receiver<Leadership>,
+    teams_of_start: watch::Receiver<Option<v1::TeamsFile>>,
     watcher: Watcher,
     /// The version of the last message.
     sent: Option<u64>,
@@ -42,6 +43,7 @@ impl StateUpdates {
             knows_teams: request.knows_teams,
             state: service.group.state(),
             leadership: service.group.leadership(),
+            teams_of_start: service.reloader.teams_of_start.subscribe(),
             watcher: Watcher::new(request.member_changes),
             sent: None,
             service: service.clone(),
@@ -64,6 +66,7 @@ impl Updates for StateUpdates {
             tokio::select! {
                 changed = self.state.changed() => changed.ok()?,
                 changed = self.leadership.changed() => changed.ok()?,
+                changed = self.teams_of_start.changed() => changed.ok()?,
                 () = tokio::time::sleep(LOAD_INTERVAL), if sends_loads => {}
                 () = tokio::time::sleep(MAX_TIME_WITHOUT_LEADER), if !has_leader => {
                     let id = &self.service.id;
@@ -91,8 +94,7 @@ impl Updates for StateUpdates {
         let leader = self.service.group.leader_id(&self.service.id);
         let mut message = self.watcher.message(&state, leader, loads);
         message.has_reload_failed = self.service.reloader.metrics.has_reload_failed();
-        message.awaits_teams =
-            self.service.reloader.source.teams_path.is_some() && !state.has_teams();
+        message.awaits_teams = self.service.reloader.awaits_teams(&state);
         if self.role != v1::Role::Ingester {
             message.deletions.clear();
         }

@@ -83,6 +83,7 @@ impl Fixture {
         let service = Service {
             id: String::new(),
             reloader: Reloader {
+                teams_of_start: Default::default(),
                 source,
                 leases: leases.clone(),
                 group: group.clone(),

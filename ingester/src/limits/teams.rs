@@ -1,22 +1,51 @@
 //! The limits of series that teams have in the whole cluster.
-//!
-//! Each ingester counts the series of the shards of which it is the first healthy replica, and learns the counts of the others from the leader.
-//! Until the next count, it admits as many series as the team had room for. So all ingesters together may take that room once each.
-use std::{collections::HashMap, sync::Arc};
+use std::{
+    collections::{BTreeMap, HashMap},
+    sync::Arc,
+};
 
+use cluster::MAX_TEAM_GROUPS;
 use config::Teams;
-use model::{Labels, Shard};
+use model::{GroupKey, Labels, SeriesId};
 use parking_lot::Mutex;
 use prometheus_client::{
     encoding::EncodeLabelSet,
     metrics::{counter::Counter, family::Family, gauge::Gauge},
 };
-use tsdb::Tsdb;
+use proto::v1;
+use tokio_util::sync::CancellationToken;
 
+use super::{
+    LimitError,
+    account::{Account, ByGroup, Demand, Heard},
+};
 use crate::metrics::Registrar;
 
-/// Numbers of series by team.
-pub(crate) type TeamSeries = HashMap<String, u64>;
+/// The team that is charged for a series, with its limit.
+pub(crate) struct Payer {
+    team: TeamLabel,
+    limit: u64,
+}
+
+/// A series that needs room in its team.
+pub(crate) struct Claim<'a> {
+    pub(crate) payer: &'a Payer,
+    pub(crate) group: GroupKey,
+    pub(crate) demand: Demand,
+    /// Whether it is only counted, and never refused.
+    pub(crate) is_exempt: bool,
+}
+
+impl Payer {
+    /// Returns the team of a target or a pushed series with `labels`, if that has a limit.
+    pub(crate) fn of(file: &Teams, labels: &Labels) -> Option<Self> {
+        let team = file.payer(labels)?;
+        Some(Self {
+            limit: file.limits_of(&team).series?,
+            team: TeamLabel { team },
+        })
+    }
+}
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct TeamLabel {
@@ -27,6 +56,8 @@ struct TeamLabel {
 #[derive(Debug)]
 pub(crate) struct TeamLimiter {
     counts: Mutex<Counts>,
+    /// Cancelled when a start has learnt the series of the other ingesters, or waits for them no longer.
+    pub(crate) informed: CancellationToken,
     active: Family<TeamLabel, Gauge>,
     limits: Family<TeamLabel, Gauge>,
     n_refused: Family<TeamLabel, Counter>,
@@ -34,16 +65,18 @@ pub(crate) struct TeamLimiter {
 
 #[derive(Debug, Default)]
 struct Counts {
-    teams: Option<Arc<Teams>>,
-    /// The series of this ingester at the last count, and those that it has admitted since.
-    own: TeamSeries,
-    others: TeamSeries,
+    /// `None` unless it limits the series of a team.
+    file: Option<Arc<Teams>>,
+    accounts: BTreeMap<String, Account>,
+    /// The series of each team in the shards of which this ingester is the first healthy replica, at the last count.
+    as_first: HashMap<String, u64>,
 }
 
 impl TeamLimiter {
     pub(super) fn new(r: &mut Registrar) -> Self {
         Self {
             counts: Mutex::default(),
+            informed: CancellationToken::new(),
             active: r.add_as(
                 "pleiades_team_active_series",
                 "Active series of a team in the shards of which this ingester is the first replica",
@@ -62,83 +95,149 @@ impl TeamLimiter {
         }
     }
 
-    /// Returns true if there is a teams file.
-    pub(crate) fn is_enabled(&self) -> bool {
-        self.counts.lock().teams.is_some()
+    /// Returns the teams file, if it limits any series.
+    pub(crate) fn file(&self) -> Option<Arc<Teams>> {
+        self.counts.lock().file.clone()
     }
 
-    /// Admits and counts a new series of the team that `labels` belong to. The error is the limit.
-    pub(super) fn admit(&self, labels: &Labels) -> Result<(), u64> {
-        let Counts { teams, own, others } = &mut *self.counts.lock();
-        let Some(teams) = teams else {
-            return Ok(());
-        };
-        let Some(team) = teams.payer(labels) else {
-            return Ok(());
-        };
-        let n_own = own.entry(team.to_owned()).or_default();
-        let n_series = *n_own + others.get(team).copied().unwrap_or(0);
-        if let Some(limit) = (teams.limits_of(team).series).filter(|limit| n_series >= *limit) {
-            let team = team.to_owned();
-            self.n_refused.get_or_create(&TeamLabel { team }).inc();
-            return Err(limit);
+    /// Waits briefly after a start, or else each start would admit the series of the other ingesters once more.
+    pub(crate) async fn until_informed(&self) {
+        if !self.informed.is_cancelled() && self.file().is_some() {
+            self.informed.cancelled().await;
         }
-        *n_own += 1;
-        Ok(())
     }
 
-    pub(crate) fn set_teams(&self, teams: Option<Arc<Teams>>) {
-        self.counts.lock().teams = teams;
-    }
-
-    /// Sets the series of the other ingesters.
-    pub(crate) fn set_others(&self, others: TeamSeries) {
-        self.counts.lock().others = others;
-    }
-
-    /// Counts and returns the series in the shards that `is_first` accepts: pushed ones by their own labels, and scraped ones by those
-    /// of their `targets`, so that a team at its limit cannot blind an exporter for the whole cluster. Blocks.
-    pub(crate) fn recount<'a>(
+    /// Charges the team for `claim`, if it has room and the other limits `agree`.
+    pub(super) fn admit(
         &self,
-        db: &Tsdb,
-        is_first: impl Fn(Shard) -> bool,
-        targets: impl Iterator<Item = (Shard, &'a Labels, u64)>,
-    ) -> TeamSeries {
-        let (teams, mut own) = (self.counts.lock().teams.clone(), TeamSeries::new());
-        if let Some(teams) = &teams {
-            let named = teams
-                .teams
-                .iter()
-                .map(|team| (team.labels.matchers(), None));
-            let by_label = (teams.team_labels()).map(|(label, matchers)| (matchers, Some(label)));
-            let pushed = db.divide_pushed(&is_first, &Vec::from_iter(named.chain(by_label)));
-            for (index, counts) in pushed.into_iter().enumerate() {
-                for (value, n_series) in counts {
-                    let team = teams
-                        .teams
-                        .get(index)
-                        .map_or(value, |team| team.name.clone());
-                    *own.entry(team).or_default() += n_series;
-                }
-            }
-            for (_, labels, n_series) in targets.filter(|(shard, ..)| is_first(*shard)) {
-                if let Some(team) = teams.payer(labels) {
-                    *own.entry(team.to_owned()).or_default() += n_series;
-                }
-            }
+        claim: Claim<'_>,
+        agree: &dyn Fn() -> Result<(), LimitError>,
+    ) -> Result<(), LimitError> {
+        let (Payer { team, limit }, accounts) = (claim.payer, &mut self.counts.lock().accounts);
+        let account = match accounts.get_mut(&team.team) {
+            Some(account) => account,
+            None => accounts.entry(team.team.clone()).or_default(),
+        };
+        if !claim.is_exempt && !account.has_room(claim.group, claim.demand, *limit) {
+            self.n_refused.get_or_create(team).inc();
+            return Err(LimitError::ActiveSeriesOfTeam(*limit));
         }
+        agree().map(|()| account.charge(claim.group, claim.demand))
+    }
+
+    /// Frees the room of a pushed series that ends, without waiting for the next count.
+    pub(crate) fn release(&self, payer: &Payer, series: SeriesId) {
+        if let Some(account) = self.counts.lock().accounts.get_mut(&payer.team.team) {
+            account.release(series);
+        }
+    }
+
+    pub(crate) fn set_file(&self, file: Option<Arc<Teams>>) {
+        self.counts.lock().file = file.filter(|file| file.limits_series());
+    }
+
+    /// Replaces the series of this ingester by those that were `counted`.
+    pub(crate) fn set_own(
+        &self,
+        counted: BTreeMap<String, ByGroup>,
+        is_first: &dyn Fn(GroupKey) -> bool,
+    ) {
+        let Counts {
+            file,
+            accounts,
+            as_first,
+        } = &mut *self.counts.lock();
+        let mut previous = std::mem::take(accounts);
+        as_first.clear();
         self.active.clear();
         self.limits.clear();
-        for (team, n_series) in &own {
+        for (team, own) in counted {
+            let n_first: u64 = own
+                .iter()
+                .filter(|(group, _)| is_first(**group))
+                .map(|(_, n)| n)
+                .sum();
             let label = TeamLabel { team: team.clone() };
-            self.active.get_or_create(&label).set(*n_series as i64);
-            if let Some(limit) = teams.as_ref().and_then(|all| all.limits_of(team).series) {
+            self.active.get_or_create(&label).set(n_first as i64);
+            as_first.insert(team.clone(), n_first);
+            if let Some(limit) = file.as_ref().and_then(|file| file.limits_of(&team).series) {
                 self.limits.get_or_create(&label).set(limit as i64);
                 // An alert sees the first refusal only if the counter was 0 before.
                 self.n_refused.get_or_create(&label).inc_by(0);
+                let (mut account, n_copies) = (
+                    previous.remove(&team).unwrap_or_default(),
+                    own.values().sum::<u64>() - n_first,
+                );
+                account.set_own(own, n_copies);
+                accounts.insert(team, account);
             }
         }
-        self.counts.lock().own.clone_from(&own);
-        own
+        previous
+            .values_mut()
+            .for_each(|account| account.set_own(ByGroup::new(), 0));
+        accounts.extend(
+            previous
+                .into_iter()
+                .filter(|(_, account)| !account.is_empty()),
+        );
+    }
+
+    /// Takes the series of the whole cluster from the answer to a heartbeat.
+    pub(crate) fn set_heard(&self, answer: &v1::TeamSeries) {
+        let sums = answer.by_team.iter().map(|(team, &n_of_others)| {
+            (
+                team,
+                Heard {
+                    n_of_others,
+                    ..Heard::default()
+                },
+            )
+        });
+        let mut heard = BTreeMap::from_iter(sums);
+        for one in &answer.groups {
+            let by_group = one
+                .groups
+                .iter()
+                .copied()
+                .map(GroupKey)
+                .zip(one.n_series.iter().copied())
+                .collect();
+            heard.insert(
+                &one.team,
+                Heard {
+                    by_group,
+                    n_of_others: 0,
+                },
+            );
+        }
+        let accounts = &mut self.counts.lock().accounts;
+        for (team, account) in &mut *accounts {
+            account.set_heard(heard.remove(team).unwrap_or_default());
+        }
+        for (team, heard) in heard {
+            accounts.entry(team.clone()).or_default().set_heard(heard);
+        }
+        self.informed.cancel();
+    }
+
+    /// Returns what a heartbeat reports: the sum of each team as the first replica, and the groups.
+    pub(crate) fn report(&self) -> (HashMap<String, u64>, Vec<v1::TeamGroups>) {
+        let (counts, mut budget) = (self.counts.lock(), MAX_TEAM_GROUPS);
+        let with_series = counts
+            .accounts
+            .iter()
+            .filter(|(_, account)| !account.own().is_empty());
+        let groups = with_series.filter_map(|(team, account)| {
+            let limit = counts.file.as_ref()?.limits_of(team).series?;
+            budget = budget.checked_sub(account.own().len())?;
+            let (groups, n_series) = account.own().iter().map(|(group, n)| (group.0, *n)).unzip();
+            Some(v1::TeamGroups {
+                team: team.clone(),
+                limit,
+                groups,
+                n_series,
+            })
+        });
+        (counts.as_first.clone(), groups.collect())
     }
 }

@@ -3,65 +3,94 @@ use model::{Labels, Timestamp};
 use tsdb::{Ordinal, RelayGroup, SeriesOrdinals};
 
 use super::synthetic::is_synthetic;
-use crate::{limits::LimitError, scrape::Scraping, targets::TargetState};
+use crate::{
+    limits::{Claim, Demand, LimitError, Payer},
+    scrape::Scraping,
+    targets::TargetState,
+};
 
 /// Defines the new series of one scrape, as far as the limits allow.
 pub(super) struct Admission<'a> {
     scraping: &'a Scraping,
     state: &'a TargetState,
+    /// Takes the place of the database.
+    relay: Option<&'a RelayGroup>,
     now: Timestamp,
+    /// If teams have limits: the active series of the target before this scrape, whose room it keeps. `None` if that is unknown.
+    n_active: Option<u64>,
     n_rejected: u64,
     first_error: Option<LimitError>,
 }
 
 impl<'a> Admission<'a> {
-    pub(super) fn new(scraping: &'a Scraping, state: &'a TargetState, now: Timestamp) -> Self {
+    pub(super) fn new(
+        scraping: &'a Scraping,
+        state: &'a TargetState,
+        relay: Option<&'a RelayGroup>,
+        now: Timestamp,
+    ) -> Self {
+        let n_active = scraping.limiter.teams.file().and_then(|_| match relay {
+            Some(relay) => relay.n_active(now),
+            None => scraping.storage.db.n_active_scraped(state.key, now),
+        });
         Self {
             scraping,
             state,
+            relay,
             now,
+            n_active,
             n_rejected: 0,
             first_error: None,
         }
     }
 
-    /// Returns the ordinals of the series with `series` as labels, in `relay` or else in the database.
+    /// Returns true if the series of the last page are no longer active, so that they need room again.
+    pub(super) fn has_lost_room(&self) -> bool {
+        self.n_active == Some(0)
+    }
+
+    /// Returns the ordinals of the series with `series` as labels, for a row that has `n_series` without them.
     /// Synthetic series are always admitted.
-    pub(super) fn define(
-        &mut self,
-        series: &[Labels],
-        relay: Option<&RelayGroup>,
-    ) -> SeriesOrdinals {
-        let (db, key) = (&self.scraping.storage.db, self.state.key);
-        let has_limits = self.scraping.limiter.is_enabled();
-        let defined = if let Some(relay) = relay {
-            relay.define_admitted(series, |labels| !has_limits || self.admit(labels))
-        } else if has_limits {
-            db.define_admitted(key, series, |labels| self.admit(labels))
-        } else {
-            db.define(key, series)
+    pub(super) fn define(&mut self, series: &[Labels], mut n_series: u64) -> SeriesOrdinals {
+        let (db, limiter) = (&self.scraping.storage.db, &self.scraping.limiter);
+        let (key, target, has_limits) = (self.state.key, &self.state.target, limiter.is_enabled());
+        let payer = limiter
+            .teams
+            .file()
+            .and_then(|file| Payer::of(&file, &target.labels));
+        let admit = |labels: &Labels, is_in_memory: bool| {
+            if !has_limits || is_synthetic(labels, &target.labels) {
+                return true;
+            }
+            let claim = payer.as_ref().map(|payer| Claim {
+                payer,
+                group: key,
+                demand: Demand::Row(n_series + 1),
+                is_exempt: self
+                    .n_active
+                    .map_or(is_in_memory, |n_active| n_series < n_active),
+            });
+            let admitted = limiter.admit(
+                Some(&target.job),
+                claim,
+                (!is_in_memory).then_some(labels),
+                self.now,
+            );
+            n_series += u64::from(admitted.is_ok());
+            self.n_rejected += u64::from(admitted.is_err());
+            self.first_error = self.first_error.or(admitted.err());
+            admitted.is_ok()
+        };
+        let defined = match self.relay {
+            Some(relay) => relay.define_admitted(series, admit),
+            None if has_limits => db.define_admitted(key, series, admit),
+            None => db.define(key, series),
         };
         let admitted = (series.iter().zip(&defined.ordinals))
             .filter(|(_, ordinal)| **ordinal != Ordinal::REJECTED)
             .map(|(labels, _)| labels);
         self.scraping.forwarding.learn_scraped(key, admitted);
         defined
-    }
-
-    fn admit(&mut self, labels: &Labels) -> bool {
-        let target = &self.state.target;
-        if is_synthetic(labels, &target.labels) {
-            return true;
-        }
-        let admitted =
-            self.scraping
-                .limiter
-                .admit(Some(&target.job), Some(&target.labels), labels, self.now);
-        if let Err(error) = admitted {
-            self.n_rejected += 1;
-            self.first_error.get_or_insert(error);
-        }
-        admitted.is_ok()
     }
 
     /// Returns a message for the targets page if series were rejected.

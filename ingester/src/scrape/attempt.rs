@@ -128,8 +128,16 @@ impl Attempt {
 
     /// Turns the page into the row of `cycle`.
     pub(super) fn observe(&self, cycle: &mut Cycle) -> Observed {
-        let mut admission = Admission::new(&self.scraping, &self.state, self.started_at);
-        let define = |series: &[_]| admission.define(series, self.relay.as_ref());
+        let mut admission = Admission::new(
+            &self.scraping,
+            &self.state,
+            self.relay.as_ref(),
+            self.started_at,
+        );
+        if admission.has_lost_room() {
+            cycle.clear_cache();
+        }
+        let define = |series: &[_], n_others| admission.define(series, n_others);
         let observation = cycle.observe(self.page.as_ref(), self.slot, self.duration, define);
         Observed {
             observation,

@@ -94,14 +94,14 @@ impl Cycle {
 
     /// Turns the result of a fetch for `slot` that took `duration` into [`Cycle::row`].
     ///
-    /// `define` returns the ordinals of series in the dictionary of the target's group. A page is accepted or rejected
-    /// as a whole: a rejected page gives the row of a failed scrape.
+    /// `define` returns the ordinals of series in the dictionary of the target's group, and is told how many others the row has.
+    /// A page is accepted or rejected as a whole: a rejected page gives the row of a failed scrape.
     pub(crate) fn observe(
         &mut self,
         page: Result<&Page, &ScrapeError>,
         slot: Timestamp,
         duration: Duration,
-        mut define: impl FnMut(&[Labels]) -> SeriesOrdinals,
+        mut define: impl FnMut(&[Labels], u64) -> SeriesOrdinals,
     ) -> Observation {
         let mut observation = Observation {
             outcome: Outcome::Failed,
@@ -144,7 +144,7 @@ impl Cycle {
         page: &Page,
         slot: Timestamp,
         observation: &mut Observation,
-        define: &mut impl FnMut(&[Labels]) -> SeriesOrdinals,
+        define: &mut impl FnMut(&[Labels], u64) -> SeriesOrdinals,
     ) -> Result<(), PageError> {
         let counts = &mut observation.counts;
         let bounds = Bounds::new(slot, self.rules.out_of_order_window);
@@ -160,7 +160,10 @@ impl Cycle {
             let mut parsed = read?;
             let mut ordinals = Vec::new();
             if !parsed.new_series.is_empty() {
-                let defined = define(&parsed.new_series);
+                let defined = define(
+                    &parsed.new_series,
+                    (self.row.len() + self.synthetic_labels.len()) as u64,
+                );
                 if defined.dictionary != self.row.dictionary() {
                     // The group has a new dictionary, which voids all cached ordinals.
                     self.clear_cache();
@@ -184,11 +187,11 @@ impl Cycle {
     }
 
     /// Defines the synthetic series unless their ordinals are known. The row must be empty.
-    fn define_synthetic(&mut self, define: &mut impl FnMut(&[Labels]) -> SeriesOrdinals) {
+    fn define_synthetic(&mut self, define: &mut impl FnMut(&[Labels], u64) -> SeriesOrdinals) {
         if !self.synthetic_ordinals.is_empty() {
             return;
         }
-        let defined = define(&self.synthetic_labels);
+        let defined = define(&self.synthetic_labels, 0);
         if defined.dictionary != self.row.dictionary() {
             self.cache = ScrapeCache::default();
             self.row.clear(defined.dictionary);

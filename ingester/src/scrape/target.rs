@@ -145,6 +145,7 @@ impl Scraper {
         cycle.set_rules(&plan.rules);
         let relay = self.relay(scraping, &plan.state);
         let mut attempt = Attempt::fetch(scraping, plan, relay, slot, cycle.page_len()).await;
+        scraping.limiter.teams.until_informed().await;
 
         let cores = if attempt.is_huge() {
             &scraping.cores_for_huge_pages

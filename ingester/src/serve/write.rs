@@ -1,11 +1,8 @@
 //! Stores pushed samples: checks the limits for new series, appends, and reports what was rejected.
+mod limits;
 mod turn;
 
-use std::{
-    collections::{BTreeSet, HashSet},
-    mem::take,
-    sync::Arc,
-};
+use std::{collections::BTreeSet, mem::take, sync::Arc};
 
 use model::{
     DynSort as _, Exemplar, GroupKey, HistogramSample, Labels, Outcome, Sample, SamplesById,
@@ -62,6 +59,9 @@ pub(crate) async fn write(
     request: v1::WriteRequest,
 ) -> Result<v1::WriteResponse, Status> {
     serving.metrics.count_call("Write");
+    if matches!(request.kind(), WriteKind::Checked | WriteKind::Declinable) {
+        serving.limiter.teams.until_informed().await;
+    }
     // After a restart, only the saved version is known until the discoverers answer.
     let saved_version = serving.storage.coverage().known().cluster_version;
     if request.version < serving.node.cluster.borrow().version.max(saved_version) {
@@ -119,17 +119,9 @@ pub(crate) async fn write(
         let found = serving.node.offload().run(decline).await;
         (conflicts, push) = found.map_err(|error| skip(serving, status(&error)))?;
     }
-    // The limits must not count new series twice, as they would if the request were repeated with labels.
-    let is_limited = serving.limiter.is_enabled() && !push.series.is_empty();
-    if is_limited
-        && !push
-            .by_id
-            .iter()
-            .all(|(id, _)| serving.storage.db.has_pushed_series(id))
-    {
+    let Some(by_limits) = push.apply_limits(serving) else {
         return Ok(unknown_ids());
-    }
-    let by_limits = reject_new_series(serving, &mut push);
+    };
     let store = {
         let serving = Arc::clone(serving);
         move || push.store(&serving, &order)
@@ -210,39 +202,6 @@ fn skip(serving: &Serving, mut status: Status) -> Status {
     serving.storage.coverage().lose_push(serving.node.now());
     status.metadata_mut().insert(SKIP_KEY, 1.into());
     status
-}
-
-/// Removes the new series that the limits do not admit.
-fn reject_new_series(serving: &Serving, push: &mut Push) -> Rejected {
-    let mut rejected = Rejected::default();
-    if !serving.limiter.is_enabled() {
-        return rejected;
-    }
-    // The replicas must agree, so only the one that decides applies the limit of a team. The results of rules are never refused by it.
-    let (now, is_charged) = (
-        serving.node.now(),
-        !push.kind.is_accepted() && !push.kind.is_any_order(),
-    );
-    push.series.retain(|series| {
-        let (labels, samples) = (&series.labels, series.samples_in(push.group));
-        let id = samples.series.id();
-        if serving.storage.db.has_pushed_series(id) {
-            return true;
-        }
-        let admitted = (serving.limiter).admit(None, is_charged.then_some(labels), labels, now);
-        if let Err(error) = admitted {
-            rejected.samples.push(id, samples.values());
-            let reason = || format!("{labels} was rejected: {error}");
-            rejected.reason.get_or_insert_with(reason);
-        }
-        admitted.is_ok()
-    });
-    if rejected.reason.is_some() {
-        let admitted: HashSet<&Labels> = push.series.iter().map(|s| &s.labels).collect();
-        push.exemplars
-            .retain(|(labels, _)| admitted.contains(labels));
-    }
-    rejected
 }
 
 impl Push {

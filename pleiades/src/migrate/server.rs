@@ -88,6 +88,18 @@ impl Server {
         if response.status == StatusCode::NOT_FOUND {
             return Ok(Labels::empty());
         }
+        // A team may not see the configuration.
+        if matches!(
+            response.status,
+            StatusCode::FORBIDDEN | StatusCode::UNAUTHORIZED
+        ) && let Ok(caller) =
+            api::success(&self.exchange(&self.api.request("whoami"), None).await?.body)
+            && let Some(labels) = caller["data"]["externalLabels"].as_object()
+        {
+            return Ok(Labels::from_pairs(
+                labels.iter().map(|(name, value)| (name, text(value))),
+            ));
+        }
         let answer = api::success(&response.body).context("cannot get the configuration")?;
         config::printed_external_labels(text(&answer["data"]["yaml"]))
             .context("cannot find the external labels in the configuration")

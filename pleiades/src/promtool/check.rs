@@ -1,6 +1,7 @@
 //! `pleiades check`: promtool's checks, with its output and exit codes.
 mod discovery;
 mod metrics;
+mod own_files;
 mod rules;
 mod server;
 
@@ -27,6 +28,10 @@ pub(crate) enum Command {
         #[arg(required = true)]
         files: Vec<PathBuf>,
     },
+    /// Read files for --teams.file as a server would, and point out what is probably not meant.
+    Teams(own_files::TeamsFiles),
+    /// Read files for --archive.retention-file as a server would, and point out what is probably not meant.
+    Retention(own_files::Files),
     Metrics(metrics::Metrics),
     /// Discover the targets of one job, and print their labels before and after relabeling.
     ServiceDiscovery(discovery::ServiceDiscovery),
@@ -92,6 +97,8 @@ pub(crate) async fn run(command: Command) -> ExitCode {
         Command::Healthy(server) => status(server.ask("/-/healthy").await),
         Command::Ready(server) => status(server.ask("/-/ready").await),
         Command::WebConfig { files } => web_config_files(&files),
+        Command::Teams(args) => own_files::teams(&args),
+        Command::Retention(args) => own_files::retention(&args),
         Command::Metrics(args) => ExitCode::from(metrics::run(&args, io::stdin().lock())),
         Command::ServiceDiscovery(args) => match discovery::run(args).await {
             Ok(()) => ExitCode::SUCCESS,

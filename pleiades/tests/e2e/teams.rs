@@ -1,8 +1,9 @@
 //! Logins, permissions and limits of teams. `archive/teams.rs` shows that no answer depends on another team.
 mod certificates;
-mod first_start;
+mod files;
 mod kubernetes;
 mod oidc;
+mod starts;
 
 use std::{fs, path::Path};
 
@@ -141,10 +142,7 @@ async fn a_header_chooses_among_the_teams_of_a_login_and_grants_none() {
             &as_team(&root, "shop|"),
             "400 X-Scope-OrgID needs names of 1 to 253 characters",
         ),
-        (
-            &as_team(&root, "shop|east"),
-            "400 these teams differ in more than one label; name one of them in X-Scope-OrgID: shop, east",
-        ),
+        (&as_team(&root, "shop|east"), "shop"),
         (
             &api,
             "401 this call needs a password, a client certificate or a token",
@@ -203,6 +201,16 @@ async fn a_header_chooses_among_the_teams_of_a_login_and_grants_none() {
     ])
     .await;
     assert_prints(printed, 0, "=> 1 @");
+    let blocks = dir.path().join("blocks");
+    let export = [
+        "export",
+        &header,
+        "--team=bank",
+        "--url",
+        api.url(),
+        blocks.to_str().unwrap(),
+    ];
+    assert_prints(crate::support::printed(&export).await, 0, "Exported");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -257,6 +265,21 @@ async fn a_writer_gets_the_labels_of_its_team_and_stores_nothing_outside_of_it()
             204
         );
     }
+    assert_eq!(
+        push(&shop, &["m{pair='phantom',replica='0',namespace='bank'}"])
+            .await
+            .0,
+        400
+    );
+    let pairs = root
+        .data("/api/v1/status/senders")
+        .await
+        .unwrap()
+        .to_string();
+    assert!(
+        pairs.contains("a/p") && !pairs.contains("phantom"),
+        "{pairs}"
+    );
     assert_eq!(seen(&root, "tenant").await, "a b");
     assert_eq!(seen(&as_team(&root, "b"), "tenant").await, "b");
 
@@ -276,76 +299,6 @@ async fn a_writer_gets_the_labels_of_its_team_and_stores_nothing_outside_of_it()
     }
     assert_eq!(seen(&shop, "by").await, "otlp shop");
     assert_eq!(seen(&as_team(&bank, "bank"), "by").await, "");
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn an_invalid_file_changes_nothing_and_a_dry_run_only_logs() {
-    let dir = tempfile::tempdir().unwrap();
-    let (server, api) = start(dir.path(), TEAMS, &[]).await;
-    let ([root, shop], file) = (
-        ["root", "shop"].map(|user| login(&api, user)),
-        dir.path().join("teams.file"),
-    );
-    for (text, error) in [
-        (
-            &*TEAMS.replace("namespace: shop", "namespace: '.*'"),
-            "teams.file: line 5: \".*\": this also matches",
-        ),
-        ("", "the file grants nothing"),
-    ] {
-        fs::write(&file, text).unwrap();
-        let (status, answer) = root.send(Method::POST, "/-/reload").await.unwrap();
-        assert!(status == 500 && answer.contains(error), "{answer}");
-        assert_eq!(seen(&shop, "namespace").await, "shop");
-    }
-    let as_on_windows = format!("\u{feff}{TEAMS}").replace('\n', "\r\n");
-    fs::write(
-        &file,
-        as_on_windows.replace("namespace: shop", "namespace: web"),
-    )
-    .unwrap();
-    until("the file is reloaded", async || {
-        equal(&*seen(&shop, "namespace").await, "web")
-    })
-    .await;
-    server.stop().await.unwrap();
-
-    let (server, api) = start(dir.path(), TEAMS, &["--teams.dry-run"]).await;
-    assert_eq!(
-        seen(&as_team(&login(&api, "shop"), "bank"), "namespace").await,
-        "bank shop web"
-    );
-    assert_eq!(seen(&api, "namespace").await, "401 Unauthorized");
-    let log = fs::read_to_string(server.log()).unwrap();
-    assert!(
-        log.contains("would be refused") && log.contains("user:shop may not read"),
-        "{log}"
-    );
-    server.stop().await.unwrap();
-
-    let (_server, api) = start_all(
-        &dir.path().join("prometheus.yml"),
-        &dir.path().join("data"),
-        &[],
-    )
-    .await;
-    until("the file is gone", async || {
-        equal(
-            &*seen(&as_team(&api, "shop"), "namespace").await,
-            "bank shop web",
-        )
-    })
-    .await;
-    until("the header is reported", async || {
-        let notices = api.data("/api/v1/notifications").await?;
-        equal(
-            notices
-                .to_string()
-                .contains("X-Scope-OrgID, which is ignored"),
-            true,
-        )
-    })
-    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -405,7 +358,11 @@ async fn a_team_at_its_limit_keeps_its_series_and_hinders_no_other() {
     );
     let large = Query::instant("m{namespace='shop'}[5m:100ms]", now() + 290.0).path_and_query();
     for (caller, wanted) in [(&shop, 422), (&root, 200)] {
-        assert_eq!(caller.send(Method::GET, &large).await.unwrap().0, wanted);
+        let (status, body) = caller.send(Method::GET, &large).await.unwrap();
+        assert_eq!(
+            (status, body.contains("query_memory of the team shop")),
+            (wanted, wanted == 422)
+        );
     }
 
     // A target of another team may have series of this one.

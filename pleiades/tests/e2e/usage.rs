@@ -11,7 +11,7 @@ use crate::{
     teams::{files, login},
 };
 
-const METRICS: &str = "alerted chained counted filed graphed idle idle.with'quote idle_bucket looked_at orphan pattern_a shown templated";
+const METRICS: &str = "alerted chained counted filed fresh graphed idle idle.with'quote idle_bucket looked_at orphan pattern_a shown templated";
 const RULES: &str = r#"
 groups:
 - name: all
@@ -111,6 +111,9 @@ async fn applying_all_suggestions_changes_no_rule_and_no_recorded_query() {
             .unwrap();
     }
     api.data("/api/v1/series?match[]=shown").await.unwrap();
+    api.data("/api/v1/label/__name__/values?match[]=%7B__name__=~'(?i).*e.*'%7D")
+        .await
+        .unwrap();
     api.with_header("user-agent", "curl/8")
         .query("count({job='app'})", None)
         .await
@@ -158,6 +161,14 @@ async fn applying_all_suggestions_changes_no_rule_and_no_recorded_query() {
         )
         .unwrap();
     }
+    // All metrics but one have existed for that week.
+    for name in METRICS
+        .split(' ')
+        .filter(|name| *name != "fresh")
+        .chain(["orphan:sum"])
+    {
+        writeln!(week, "{{\"{name}\"}} 1 {:.0}", now() - 8.8 * 86_400.0).unwrap();
+    }
     fs::write(dir.path().join("week.txt"), week + "# EOF\n").unwrap();
     assert_prints(
         printed(&[
@@ -182,6 +193,7 @@ async fn applying_all_suggestions_changes_no_rule_and_no_recorded_query() {
         )
     );
     for part in [
+        "1 unread metrics are left out",
         "saves 4 series",
         "remove them first: orphan:sum",
         "recorded; remove its rule",
@@ -203,7 +215,7 @@ async fn applying_all_suggestions_changes_no_rule_and_no_recorded_query() {
             looking(&api)
                 .value("count({kind!='',alertname=''})")
                 .await?,
-            9.0,
+            10.0,
         )
     })
     .await;

@@ -12,25 +12,17 @@ use ring::digest::{SHA256, digest};
 use runtime::Components;
 use serde::{Deserialize, de::DeserializeOwned};
 use serde_json::{Value, json};
-use tokio::{
-    sync::{Mutex, Semaphore},
-    time::{Instant, timeout},
+
+use super::{
+    Refusal,
+    claims::Claims,
+    remembered::{Calls, Remembered},
 };
 
-use super::Refusal;
-
 const SERVICE_ACCOUNT: &str = "/var/run/secrets/kubernetes.io/serviceaccount";
-/// An answer is used for this long, so that a withdrawn permission ends within a minute.
-const FRESH: Duration = Duration::from_secs(30);
-/// While the API server fails, its last answer is used for this long.
-const STALE: Duration = Duration::from_secs(15 * 60);
-/// The pause after a failure before the same question is asked again.
-const RETRY: Duration = Duration::from_secs(10);
 const TIMEOUT: Duration = Duration::from_secs(5);
-/// The most calls to the API server at once.
-const MAX_CALLS: usize = 16;
 /// The most answers of each kind that are remembered.
-const MAX_ANSWERS: usize = 10_000;
+const MAX_ANSWERS: usize = 50_000;
 const MAX_RESPONSE_BYTES: u64 = 1 << 20;
 
 /// The SHA-256 of a token.
@@ -44,7 +36,7 @@ pub(super) struct ApiServer {
     /// `None` outside of a cluster, unless the settings name one.
     url: Option<String>,
     client: Client,
-    calls: Semaphore,
+    calls: Arc<Calls>,
     users: Cache<TokenHash, Arc<Remembered<Verdict>>>,
     permissions: Cache<(TokenHash, String), Arc<Remembered<bool>>>,
 }
@@ -81,43 +73,6 @@ struct AccessStatus {
     allowed: bool,
 }
 
-/// The answer to one question. Requests that need it at the same time wait for one call.
-struct Remembered<T>(Mutex<Attempts<T>>);
-
-struct Attempts<T> {
-    answer: Option<(Instant, T)>,
-    failure: Option<(Instant, String)>,
-}
-
-impl<T> Default for Remembered<T> {
-    fn default() -> Self {
-        Self(Mutex::new(Attempts {
-            answer: None,
-            failure: None,
-        }))
-    }
-}
-
-impl<T: Clone> Remembered<T> {
-    async fn get(&self, ask: impl Future<Output = Result<T, String>>) -> Result<T, Refusal> {
-        let Attempts { answer, failure } = &mut *self.0.lock().await;
-        answer.take_if(|(at, _)| at.elapsed() >= STALE);
-        failure.take_if(|(at, _)| at.elapsed() >= RETRY);
-        if failure.is_none() && answer.as_ref().is_none_or(|(at, _)| at.elapsed() >= FRESH) {
-            let asked_at = Instant::now();
-            match ask.await {
-                Ok(new) => *answer = Some((asked_at, new)),
-                Err(why) => *failure = Some((Instant::now(), why)),
-            }
-        }
-        let why = failure.as_ref().map_or("", |(_, why)| why);
-        let known = answer.as_ref().map(|(_, known)| known.clone());
-        known.ok_or_else(|| {
-            Refusal::Unavailable(format!("cannot ask Kubernetes about the token: {why}"))
-        })
-    }
-}
-
 impl ApiServer {
     pub(super) fn new(settings: KubernetesLogins, components: &Components) -> Self {
         let (url, http) = match &settings.api_server {
@@ -128,29 +83,34 @@ impl ApiServer {
             settings,
             url,
             client: Client::new(http, components),
-            calls: Semaphore::new(MAX_CALLS),
+            calls: Arc::default(),
             users: Cache::new(MAX_ANSWERS),
             permissions: Cache::new(MAX_ANSWERS),
         }
     }
 
-    pub(super) async fn review(self: &Arc<Self>, token: &str) -> Result<ReviewedToken, Refusal> {
-        if has_expired(token) {
+    pub(super) async fn review(
+        self: &Arc<Self>,
+        token: &str,
+        claims: Option<&Claims>,
+    ) -> Result<ReviewedToken, Refusal> {
+        if claims.is_some_and(has_expired) {
             return Err(Refusal::Unauthenticated("the token has expired".to_owned()));
         }
         let hash = digest(&SHA256, token.as_bytes());
         let hash: TokenHash = hash.as_ref().try_into().expect("it has 256 bits");
-        let ask = async {
-            let wanted = &self.settings.audiences;
+        let (own, token) = (Arc::clone(self), token.to_owned());
+        let ask = async move {
+            let wanted = &own.settings.audiences;
             let spec = json!({"token": token, "audiences": wanted});
-            let status: TokenStatus = self.create("authentication", "TokenReview", spec).await?;
+            let status: TokenStatus = own.create("authentication", "TokenReview", spec).await?;
             let is_for_us =
                 wanted.is_empty() || status.audiences.iter().any(|one| wanted.contains(one));
             let is_valid = status.authenticated && is_for_us;
             Ok(is_valid.then(|| Arc::new(status.user)).ok_or(status.error))
         };
         let Ok(remembered) = self.users.get_or_insert_with(&hash, empty);
-        let user = remembered.get(ask).await?.map_err(|why| {
+        let user = remembered.get(&self.calls, ask).await?.map_err(|why| {
             let refusal = format!("Kubernetes does not accept the token: {why}");
             Refusal::Unauthenticated(refusal.trim_end_matches([':', ' ']).to_owned())
         })?;
@@ -180,8 +140,6 @@ impl ApiServer {
             ..Request::new(format!("{url}/apis/{version}/{resource}s"), TIMEOUT)
         };
         let body = json!({"apiVersion": version, "kind": kind, "spec": spec}).to_string();
-        let place = timeout(TIMEOUT, self.calls.acquire()).await;
-        let _place = place.map_err(|_| "too many reviews are waiting")?;
         let call = (self.client).exchange(&request, Some(("application/json", body.into())), None);
         let response = call.await.map_err(|error| error.to_string())?;
         if !response.status.is_success() {
@@ -195,6 +153,10 @@ impl ApiServer {
 impl ReviewedToken {
     pub(super) fn username(&self) -> &str {
         &self.user.username
+    }
+
+    pub(super) fn groups(&self) -> &[String] {
+        &self.user.groups
     }
 
     pub(super) fn is(&self, principal: &Principal) -> bool {
@@ -214,17 +176,23 @@ impl ReviewedToken {
 
     /// Returns true if `kubectl top pods` is allowed in `namespace`, or in all namespaces if it is empty.
     pub(super) async fn may_read(&self, namespace: &str) -> Result<bool, Refusal> {
-        let (server, user) = (&self.server, &self.user);
-        let ask = async {
+        let Ok(remembered) = self
+            .server
+            .permissions
+            .get_or_insert_with(&(self.hash, namespace.to_owned()), empty);
+        let (server, user, namespace) = (
+            Arc::clone(&self.server),
+            Arc::clone(&self.user),
+            namespace.to_owned(),
+        );
+        let ask = async move {
             let attributes = json!({"namespace": namespace, "verb": "get", "group": "metrics.k8s.io", "resource": "pods"});
             let spec = json!({"user": user.username, "uid": user.uid, "groups": user.groups, "extra": user.extra, "resourceAttributes": attributes});
             let status =
                 server.create::<AccessStatus>("authorization", "SubjectAccessReview", spec);
             Ok(status.await?.allowed)
         };
-        let key = (self.hash, namespace.to_owned());
-        let Ok(remembered) = server.permissions.get_or_insert_with(&key, empty);
-        remembered.get(ask).await
+        remembered.get(&self.server.calls, ask).await
     }
 }
 
@@ -255,38 +223,10 @@ fn in_cluster() -> (Option<String>, HttpClient) {
     (host.zip(port).map(url), http)
 }
 
-/// Returns true if `token` says that it has expired. No remembered answer may outlast that.
-fn has_expired(token: &str) -> bool {
-    #[derive(Deserialize)]
-    struct Claims {
-        exp: f64,
-    }
+/// Returns true if a token says that it has expired. No remembered answer may outlast that.
+fn has_expired(claims: &Claims) -> bool {
     let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-    let claims = jsonwebtoken::dangerous::insecure_decode_claims::<Claims>(token);
-    claims.is_ok_and(|claims| claims.exp <= now.as_secs_f64())
-}
-
-#[cfg(test)]
-mod tests {
-    use tokio::time::advance;
-
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn an_answer_is_renewed_soon_and_outlasts_an_outage_for_a_quarter_of_an_hour() {
-        let remembered = Remembered::default();
-        let after = async |seconds, answer: Result<bool, &str>| {
-            advance(Duration::from_secs(seconds)).await;
-            let ask = async { answer.map_err(str::to_owned) };
-            remembered.get(ask).await.ok()
-        };
-        assert_eq!(after(0, Err("down")).await, None);
-        assert_eq!(after(9, Ok(true)).await, None);
-        assert_eq!(after(1, Ok(true)).await, Some(true));
-        assert_eq!(after(29, Ok(false)).await, Some(true));
-        assert_eq!(after(1, Ok(false)).await, Some(false));
-        assert_eq!(after(30, Ok(true)).await, Some(true));
-        assert_eq!(after(899, Err("down")).await, Some(true));
-        assert_eq!(after(1, Err("down")).await, None);
-    }
+    claims.0["exp"]
+        .as_f64()
+        .is_some_and(|end| end <= now.as_secs_f64())
 }

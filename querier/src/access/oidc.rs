@@ -1,7 +1,7 @@
 //! Checks the tokens of an issuer of OpenID Connect with the keys that it publishes.
 use std::{sync::Arc, time::Duration};
 
-use config::{OidcLogins, Principal};
+use config::OidcLogins;
 use fetch::{Client, Request};
 use jsonwebtoken::{
     Algorithm, DecodingKey, Validation,
@@ -11,19 +11,27 @@ use jsonwebtoken::{
 use parking_lot::Mutex;
 use runtime::Components;
 use serde_json::Value;
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep_until};
 use tracing::warn;
 
-use super::{Refusal, signatures};
+use super::{
+    Refusal,
+    claims::{Claims, Person},
+    signatures,
+};
 
 /// Keys are fetched again after this time, so that withdrawn ones end.
 const MAX_KEY_AGE: Duration = Duration::from_secs(300);
 /// The least time between two attempts to fetch them.
-const PAUSE: Duration = Duration::from_secs(5);
+const PAUSE: Duration = Duration::from_secs(1);
+/// The same after a failure.
+const RETRY: Duration = Duration::from_secs(5);
 const TIMEOUT: Duration = Duration::from_secs(5);
 const MAX_RESPONSE_BYTES: u64 = 1 << 20;
-/// The seconds by which the clock of the issuer may differ.
-const LEEWAY_SECONDS: u64 = 5;
+/// How long before its start a token counts, since the clock of the issuer may be ahead.
+const EARLY_SECONDS: u64 = 300;
+/// How long after its end it does.
+const LATE_SECONDS: u64 = 5;
 
 /// The issuer with its keys.
 pub(super) struct Issuer {
@@ -31,7 +39,13 @@ pub(super) struct Issuer {
     client: Client,
     keys: Mutex<Option<(Instant, Arc<[Key]>)>>,
     /// The last attempt to fetch the keys. Locked during an attempt.
-    attempt: tokio::sync::Mutex<Option<(Instant, Result<(), String>)>>,
+    attempt: tokio::sync::Mutex<Option<Attempt>>,
+}
+
+struct Attempt {
+    begun: Instant,
+    ended: Instant,
+    result: Result<(), String>,
 }
 
 struct Key {
@@ -50,69 +64,46 @@ impl Issuer {
         }
     }
 
-    /// Returns true if `token` claims to be from this issuer.
-    pub(super) fn is_named_by(&self, token: &str) -> bool {
-        let claims = jsonwebtoken::dangerous::insecure_decode_claims::<Value>(token);
-        claims.is_ok_and(|claims| claims["iss"] == self.settings.issuer)
-    }
-
-    /// Returns the user of a valid token, and then the groups.
-    pub(super) async fn verify(self: &Arc<Self>, token: &str) -> Result<Vec<Principal>, Refusal> {
+    /// Returns the holder of a valid token.
+    pub(super) async fn verify(self: &Arc<Self>, token: &str) -> Result<Person, Refusal> {
         let invalid = |why: &str| Refusal::Unauthenticated(format!("the token {why}"));
         let header = jsonwebtoken::decode_header(token).ok();
         let header = header
             .filter(|header| [Algorithm::RS256, Algorithm::ES256].contains(&header.alg))
             .ok_or_else(|| invalid("is no JWT that is signed with RS256 or ES256"))?;
-        if !self.is_named_by(token) {
-            return Err(invalid("is from another issuer"));
-        }
         let mut validation = Validation::new(header.alg);
         validation.set_issuer(&[&self.settings.issuer]);
         validation.set_audience(&self.settings.audience);
         validation.set_required_spec_claims(&["iss", "aud", "exp"]);
-        (validation.leeway, validation.validate_nbf) = (LEEWAY_SECONDS, true);
+        (validation.leeway, validation.validate_nbf) = (EARLY_SECONDS, true);
+        validation.reject_tokens_expiring_in_less_than = EARLY_SECONDS - LATE_SECONDS;
 
         let fits = |one: &&Key| {
             one.key.family() == header.alg.family()
                 && (header.kid.is_none() || one.id == header.kid)
         };
-        let mut keys = self.known_keys();
-        if !keys.iter().any(|one| fits(&one)) {
+        let decode = || {
+            (self.known_keys().iter().filter(fits))
+            .map(|one| jsonwebtoken::decode::<Value>(token, &one.key, &validation))
+            .find(|result| !matches!(result, Err(error) if *error.kind() == ErrorKind::InvalidSignature))
+        };
+        let mut decoded = decode();
+        // A sender drops its samples after a refusal, so only the current keys may refuse. A new key may even have an old ID.
+        if decoded.is_none() {
             let unreachable =
                 |why| Refusal::Unavailable(format!("cannot fetch the keys of the issuer: {why}"));
             self.fetch_keys().await.map_err(unreachable)?;
-            keys = self.known_keys();
+            decoded = decode();
         }
-        let decoded = (keys.iter().filter(fits))
-            .map(|one| jsonwebtoken::decode::<Value>(token, &one.key, &validation))
-            .find(|result| !matches!(result, Err(error) if *error.kind() == ErrorKind::InvalidSignature));
         let decoded = decoded.ok_or_else(|| invalid("has no signature of the issuer"))?;
         let claims = decoded.map_err(|error| match error.kind() {
             ErrorKind::ExpiredSignature => invalid("has expired"),
             ErrorKind::ImmatureSignature => invalid("is not valid yet"),
-            ErrorKind::InvalidAudience => invalid("is for another audience"),
             _ => invalid(&format!("is invalid: {error}")),
         })?;
-        self.principals(&claims.claims).map_err(|why| invalid(&why))
-    }
-
-    fn principals(&self, claims: &Value) -> Result<Vec<Principal>, String> {
-        let name = &self.settings.username_claim;
-        let user = claims[name]
-            .as_str()
-            .ok_or_else(|| format!("lacks the claim {name}"))?;
-        if name == "email" && claims.get("email_verified").is_some_and(|is| *is != true) {
-            return Err("has an email address that is not verified".to_owned());
-        }
-        let groups = &claims[&self.settings.groups_claim];
-        let groups = groups
-            .as_array()
-            .map_or(std::slice::from_ref(groups), Vec::as_slice);
-        let groups = groups.iter().filter_map(Value::as_str);
-        let groups = groups.map(|group| Principal::Group(group.to_owned()));
-        Ok(std::iter::once(Principal::Oidc(user.to_owned()))
-            .chain(groups)
-            .collect())
+        Claims(claims.claims)
+            .person(&self.settings)
+            .map_err(|why| invalid(&why))
     }
 
     /// Returns the keys. Old ones are renewed in the background, and stay while the issuer is down.
@@ -120,8 +111,10 @@ impl Issuer {
         let Some((fetched_at, keys)) = self.keys.lock().clone() else {
             return Arc::new([]);
         };
-        let is_due = |attempt: &Option<(Instant, _)>| {
-            attempt.as_ref().is_none_or(|(at, _)| at.elapsed() >= PAUSE)
+        let is_due = |attempt: &Option<Attempt>| {
+            attempt
+                .as_ref()
+                .is_none_or(|last| last.ended.elapsed() >= RETRY)
         };
         if fetched_at.elapsed() > MAX_KEY_AGE
             && self.attempt.try_lock().is_ok_and(|last| is_due(&last))
@@ -132,16 +125,25 @@ impl Issuer {
         keys
     }
 
-    /// Fetches the keys, unless that was tried just now.
+    /// Returns when the keys are newer than this call. Calls at the same time share one attempt.
     async fn fetch_keys(&self) -> Result<(), String> {
+        let called = Instant::now();
         let mut attempt = self.attempt.lock().await;
-        if let Some((_, result)) = attempt.as_ref().filter(|(at, _)| at.elapsed() < PAUSE) {
-            return result.clone();
+        if let Some(last) = &*attempt {
+            if last.begun >= called || last.result.is_err() && last.ended.elapsed() < RETRY {
+                return last.result.clone();
+            }
+            sleep_until(last.ended + PAUSE).await;
         }
+        let begun = Instant::now();
         let result = (self.published_keys().await)
             .map(|keys| *self.keys.lock() = Some((Instant::now(), keys)))
             .inspect_err(|error| warn!(error, "fetching the keys of the issuer failed"));
-        *attempt = Some((Instant::now(), result.clone()));
+        *attempt = Some(Attempt {
+            begun,
+            ended: Instant::now(),
+            result: result.clone(),
+        });
         result
     }
 

@@ -1,4 +1,6 @@
 //! The caller and the teams.
+use std::collections::BTreeMap;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -17,6 +19,12 @@ pub struct WhoAmI {
     /// Whether that header may also name namespaces or tenants that are not in `teams`.
     pub may_name_others: bool,
     pub teams: Vec<Team>,
+    /// The groups of the caller's token.
+    #[serde(default)]
+    pub groups: Vec<String>,
+    /// The labels that remote read adds to series. Only for readers under a teams file, who may not see the configuration.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub external_labels: Option<BTreeMap<String, String>>,
 }
 
 /// A team that the caller may name.

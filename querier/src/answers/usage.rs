@@ -37,7 +37,7 @@ pub struct Recording {
 pub enum MetricState {
     /// Somebody has read it, or it feeds an alert or a recorded metric that somebody has read.
     Used,
-    /// Not used in the recorded time, which is shorter than seven days or has gaps.
+    /// Not used in the recorded time, which has gaps, or fewer than seven days since the metric appeared.
     Unread,
     /// Not used in at least seven recorded days.
     Unused,
@@ -104,7 +104,7 @@ pub struct DropEffect {
     pub recording: Recording,
     /// The names of their metrics.
     pub metrics: Vec<String>,
-    /// The active series, without their copies.
+    /// The series in memory, without their copies.
     pub series: u64,
     /// An estimate for all copies, like the two of the disks.
     pub memory_bytes: u64,

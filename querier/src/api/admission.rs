@@ -27,7 +27,7 @@ pub(super) async fn admit(
 ) -> Result<(Arc<Api>, Request), Response> {
     let caller = caller_of(&request);
     let (head, body) = request.into_parts();
-    let access = api.guard.admit(class, &caller, &head.headers).await;
+    let access = api.guard.admit(class, &caller, &head).await;
     let access = access.map_err(|refusal| refuse(refusal, &caller, &head.headers))?;
     let mut asker = Asker {
         login: access.login.clone(),
@@ -39,9 +39,10 @@ pub(super) async fn admit(
     };
     let mut visible = Visible::default();
     if let Some((teams, file)) = access.teams.as_ref().zip(access.file.as_ref()) {
-        visible = Visible::only(teams.labels.matchers(), file.shared_metrics.as_ref());
+        visible = Visible::only(&teams.selectors, file.shared_metrics.as_ref());
         if class == Class::Read {
-            (asker.teams, asker.limits) = (teams.names.clone(), teams.limits);
+            (asker.teams, asker.limits) = (teams.ids.clone(), teams.limits);
+            asker.payer = Some(teams.payer.clone());
         }
     }
     let own = Api {
@@ -50,6 +51,24 @@ pub(super) async fn admit(
         shared: Arc::clone(&api.shared),
     };
     Ok((Arc::new(own), Request::from_parts(head, body)))
+}
+
+/// Makes an error for lack of memory name the limit of the team of `asker`, if that has one.
+pub(super) fn name_limit(response: Response, asker: &Asker) -> Response {
+    let error_type = ErrorType::TooMuchMemory;
+    match asker.payer.as_ref().zip(asker.limits.query_memory) {
+        Some((team, n_bytes)) if response.extensions().get() == Some(&error_type) => {
+            let message = format!(
+                "query processing needs more memory than query_memory of the team {team} ({n_bytes} bytes for all its running queries), --query.max-memory and --memory.limit allow; select fewer series or a shorter time range"
+            );
+            ApiError {
+                error_type,
+                message,
+            }
+            .into_response()
+        }
+        _ => response,
+    }
 }
 
 /// Guards what is not in the table of routes: `/metrics`, the pages, and paths that do not exist.
@@ -61,12 +80,8 @@ pub(super) async fn guard_others(
     let caller = caller_of(&request);
     let (head, body) = request.into_parts();
     let admitted = match head.uri.path() {
-        "/metrics" => (api
-            .guard
-            .admit(Class::Metrics, &caller, &head.headers)
-            .await)
-            .map(drop),
-        _ => api.guard.admit_to_page(&caller).await,
+        "/metrics" => (api.guard.admit(Class::Metrics, &caller, &head).await).map(drop),
+        _ => api.guard.demand_password(&caller, &head).await,
     };
     match admitted {
         Ok(()) => next.run(Request::from_parts(head, body)).await,

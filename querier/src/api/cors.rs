@@ -25,6 +25,8 @@ pub(super) async fn allow(
     next: Next,
 ) -> Response {
     let origin = request.headers().get(header::ORIGIN).cloned();
+    let asked = super::push::header_text(request.headers(), header::ACCESS_CONTROL_REQUEST_HEADERS);
+    let names_team = asked.to_ascii_lowercase().contains("x-scope-orgid");
     let mut response = match request.method() {
         &Method::OPTIONS => StatusCode::NO_CONTENT.into_response(),
         _ => next.run(request).await,
@@ -36,6 +38,12 @@ pub(super) async fn allow(
     };
     for (name, value) in ALLOWED {
         headers.insert(name, HeaderValue::from_static(value));
+    }
+    if names_team {
+        headers.append(
+            header::ACCESS_CONTROL_ALLOW_HEADERS,
+            HeaderValue::from_static("X-Scope-OrgID"),
+        );
     }
     let allowed = match origins {
         None => HeaderValue::from_static("*"),

@@ -28,6 +28,12 @@ pub(super) async fn effect(State(api): State<Arc<Api>>, params: Params) -> Answe
     if selectors.is_empty() {
         return Err(ApiError::bad_data("no match[] parameter provided"));
     }
+    // The rule of a team must drop nothing of other teams.
+    let selectors = Vec::from_iter(
+        selectors
+            .iter()
+            .flat_map(|one| api.engine.visible().own_part(one)),
+    );
     let relabeling = selectors.iter().map(|selector| Relabeling::of(selector));
     let relabeling = relabeling.collect::<Result<Vec<_>, _>>().map_err(invalid)?;
 

@@ -24,6 +24,8 @@ pub(crate) enum ErrorType {
     Forbidden,
     /// The evaluation of the query failed.
     Execution,
+    /// It failed for lack of memory.
+    TooMuchMemory,
     /// The client closed the request.
     Canceled,
     /// The query reached its timeout.
@@ -40,7 +42,7 @@ impl ErrorType {
             Self::BadData => "bad_data",
             Self::Unauthorized => "unauthorized",
             Self::Forbidden => "forbidden",
-            Self::Execution => "execution",
+            Self::Execution | Self::TooMuchMemory => "execution",
             Self::Canceled => "canceled",
             Self::Timeout => "timeout",
             Self::Unavailable => "unavailable",
@@ -53,7 +55,7 @@ impl ErrorType {
             Self::BadData => StatusCode::BAD_REQUEST,
             Self::Unauthorized => StatusCode::UNAUTHORIZED,
             Self::Forbidden => StatusCode::FORBIDDEN,
-            Self::Execution => StatusCode::UNPROCESSABLE_ENTITY,
+            Self::Execution | Self::TooMuchMemory => StatusCode::UNPROCESSABLE_ENTITY,
             Self::Canceled => StatusCode::from_u16(499).expect("499 has three digits"),
             Self::TooManyRequests => StatusCode::TOO_MANY_REQUESTS,
             Self::Timeout | Self::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
@@ -100,10 +102,11 @@ impl From<QueryError> for ApiError {
                 return Self::bad_parameter("query", error);
             }
             QueryError::Eval(EvalError::Canceled) => ErrorType::Canceled,
+            QueryError::Eval(EvalError::TooMuchMemory) => ErrorType::TooMuchMemory,
             QueryError::Eval(_) => ErrorType::Execution,
             QueryError::Timeout(_) => ErrorType::Timeout,
             QueryError::Unavailable(_) => ErrorType::Unavailable,
-            QueryError::QueueFull(_) => ErrorType::TooManyRequests,
+            QueryError::QueueFull(..) => ErrorType::TooManyRequests,
         };
         Self {
             error_type,
@@ -123,7 +126,13 @@ impl IntoResponse for ApiError {
             });
         });
         let content_type = [(header::CONTENT_TYPE, "application/json")];
-        (self.error_type.status(), content_type, body).into_response()
+        (
+            self.error_type.status(),
+            axum::Extension(self.error_type),
+            content_type,
+            body,
+        )
+            .into_response()
     }
 }
 

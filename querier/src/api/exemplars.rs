@@ -6,7 +6,7 @@ use std::{
 
 use axum::extract::State;
 use cluster::{IngesterClient, IngesterRpc};
-use model::{DynSort as _, Exemplar, Labels, Matcher, TimeRange, Timestamp};
+use model::{DynSort as _, Exemplar, Labels, TimeRange, Timestamp};
 use proto::v1;
 
 use super::{Answered, Api, ApiError, Params, Reply};
@@ -22,11 +22,10 @@ pub(super) async fn query(State(api): State<Arc<Api>>, params: Params) -> Answer
     let expr = expr.map_err(|error| ApiError::bad_data(error.to_string()))?;
     let written = Vec::from_iter(expr.selectors().into_iter().map(<[_]>::to_vec));
     api.engine.count_reads(&written);
-    let restricted = |mut selector: Vec<Matcher>| {
-        api.engine.visible().restrict(&mut selector);
-        v1::Selector::from(&selector[..])
-    };
-    let selectors: Vec<_> = written.into_iter().map(restricted).collect();
+    let restricted = written
+        .iter()
+        .flat_map(|selector| api.engine.visible().restrict(selector));
+    let selectors = Vec::from_iter(restricted.map(|selector| v1::Selector::from(&selector[..])));
     if selectors.is_empty() {
         return Ok(Reply::of(|json| json.raw("[]")));
     }

@@ -201,7 +201,7 @@ async fn series_query(
     let limit = params.limit()?;
     let range = params.range()?;
     let selectors = params.selectors(&api.engine, invalid).await?;
-    api.engine.count_reads(&selectors);
+    api.engine.count_listed(&selectors);
     Ok(SeriesQuery {
         selectors,
         range,

@@ -64,7 +64,7 @@ pub(super) async fn of_metrics(State(api): State<Arc<Api>>, params: Params) -> A
         without_targets: true,
     };
     let memory = api.engine.new_request();
-    let (mut entries, warnings) = entries(&api, request, [].into(), &memory).await?;
+    let (mut entries, warnings) = entries(&api, request, [Vec::new()].into(), &memory).await?;
     if !api.engine.visible().is_all() {
         let names = recent_names(&api, &memory).await?;
         let is_visible = |name: &str| {
@@ -110,20 +110,20 @@ async fn recent_names(
 /// `/api/v1/targets/metadata`
 pub(super) async fn of_targets(State(api): State<Arc<Api>>, params: Params) -> Answered {
     let limit = params.loose_limit("limit")?.unwrap_or(usize::MAX);
-    let mut matchers = match params.get("match_target") {
+    let matchers = match params.get("match_target") {
         "" => Vec::new(),
         text => {
             let selector = api.engine.parse_selector(text).await?;
             selector.map_err(|error| ApiError::bad_parameter("match_target", error))?
         }
     };
-    matchers.extend_from_slice(api.engine.visible().own());
+    let selectors = api.engine.visible().own_part(&matchers);
     let request = v1::MetadataRequest {
         metric: params.get("metric").to_owned(),
         without_targets: false,
     };
     let (has_names, memory) = (request.metric.is_empty(), api.engine.new_request());
-    let (entries, warnings) = entries(&api, request, matchers.into(), &memory).await?;
+    let (entries, warnings) = entries(&api, request, selectors.into(), &memory).await?;
     let entries = entries.into_iter().take(limit);
     let reply = Reply::streamed(["[", "]"], entries, memory, move |json, entry| {
         json.object(|fields| {
@@ -153,27 +153,31 @@ pub(super) async fn by_metric(
         metric: String::new(),
         without_targets: true,
     };
-    let (entries, _) = entries(api, request, [].into(), memory).await?;
+    let (entries, _) = entries(api, request, [Vec::new()].into(), memory).await?;
     Ok(entries
         .into_iter()
         .map(|entry| (entry.metric, entry.metadata))
         .collect())
 }
 
-/// Collects the entries of all ingesters whose target matches `matchers`; also returns a warning if some did not answer.
+/// Collects the entries of all ingesters whose target matches one of `selectors`; also returns a warning if some did not answer.
 async fn entries(
     api: &Api,
     request: v1::MetadataRequest,
-    matchers: Arc<[Matcher]>,
+    selectors: Arc<[Vec<Matcher>]>,
     memory: &Arc<RequestMemory>,
 ) -> Result<(BTreeSet<Entry>, Option<String>), ApiError> {
     // Without a limit, batches need not be sorted.
     let union = Arc::new(Union::new(None, Arc::clone(memory)));
     let ask = |ingester: IngesterClient| {
-        let (union, matchers) = (Arc::clone(&union), Arc::clone(&matchers));
+        let (union, selectors) = (Arc::clone(&union), Arc::clone(&selectors));
         let answer = ingester.metadata(request.clone(), move |batch| {
             let entries = batch.into_iter().map(Entry::from);
-            let matching = entries.filter(|entry| Matcher::all_match(&matchers, &entry.target));
+            let matching = entries.filter(|entry| {
+                selectors
+                    .iter()
+                    .any(|one| Matcher::all_match(one, &entry.target))
+            });
             union.add(matching.collect())
         });
         answer.map_ok(|coverage| (coverage, ()))

@@ -196,8 +196,7 @@ pub(super) async fn validate(
     );
     let work = move || {
         let mut reserved = Ok(());
-        let teams = own.access.teams.as_ref();
-        let team = teams.map(|teams| TeamWriter::new(&teams.names, teams.labels.matchers()));
+        let team = TeamWriter::of(&own.access);
         let decoded = decode(
             Validator::new(&own.receiver.cache, &own.settings.push, team.as_ref(), now),
             &mut |n_bytes| {
@@ -206,7 +205,17 @@ pub(super) async fn validate(
             },
         );
         reserved.map_err(BodyError::from)?;
-        Ok(decoded?)
+        let mut request = decoded?;
+        if let Some((origin, why)) = own
+            .access
+            .dry_run
+            .as_ref()
+            .zip(request.reason_after_dry_run.take())
+        {
+            own.guard
+                .report(origin, &crate::access::Refusal::Forbidden(why));
+        }
+        Ok(request)
     };
     api.engine.components.offload.run(work).await
 }

@@ -28,7 +28,10 @@ pub(super) async fn read(
         body::receive(request, MAX_REQUEST_BYTES, &memory).await?,
         Arc::clone(&memory),
     );
-    let place = Arc::clone(&api.remote_reads).acquire_owned().await;
+    let place = api
+        .remote_reads
+        .enter(&api.engine.asker, api.engine.timeout())
+        .await?;
     let decode = move || {
         let reserve = &mut |n_bytes| counted.reserve(n_bytes).is_ok();
         ReadRequest::decode(

@@ -10,32 +10,29 @@ use config::RuleGroup;
 use futures::{StreamExt as _, stream};
 use model::TimeRange;
 use rules::{AlertTiming, Group, replay::History};
-use tokio::{
-    sync::{Semaphore, watch},
-    time::timeout,
-};
+use tokio::{sync::watch, time::timeout};
 
 use super::{Answered, Api, ApiError, Params, rule_check::LastCheck};
 use crate::{
     configuration::Configuration,
-    query::{QueryError, history::StoredHistory},
+    query::{TeamPlaces, history::StoredHistory},
     visible::Visible,
 };
 
-/// Further calls wait.
+/// Further calls of a team wait.
 const CONCURRENCY: usize = 4;
 const PROGRESS_INTERVAL: Duration = Duration::from_millis(250);
 
 /// The state of these calls.
 pub(crate) struct Replays {
-    places: Arc<Semaphore>,
+    places: TeamPlaces,
     pub(super) last_check: LastCheck,
 }
 
 impl Default for Replays {
     fn default() -> Self {
         Self {
-            places: Arc::new(Semaphore::new(CONCURRENCY)),
+            places: TeamPlaces::new(CONCURRENCY),
             last_check: LastCheck::default(),
         }
     }
@@ -50,13 +47,14 @@ pub(super) async fn respond(
     let (has_progress, (sender, progress)) =
         (params.get("progress") == "true", watch::channel(0.0));
     let answer = Box::pin(async move {
-        let Ok(place) = timeout(
-            api.engine.timeout(),
-            Arc::clone(&api.replays.places).acquire_owned(),
-        )
-        .await
-        else {
-            return ApiError::from(QueryError::Timeout("query queue")).into_response();
+        let place = match api
+            .replays
+            .places
+            .enter(&api.engine.asker, api.engine.timeout())
+            .await
+        {
+            Ok(place) => place,
+            Err(error) => return ApiError::from(error).into_response(),
         };
         let offload = api.engine.components.offload;
         let answer = offload.run(move || {
@@ -173,9 +171,15 @@ pub(super) fn groups(
         let settings = loaded
             .filter(|loaded| name == Some(&loaded.name))
             .unwrap_or(group);
+        let is_own = visible.is_all()
+            || settings
+                .rules
+                .iter()
+                .any(|rule| visible.has_rule(&settings.labels, rule));
         RuleGroup {
             file: loaded.map(|loaded| loaded.file.clone()).unwrap_or_default(),
             rules: group.rules.clone(),
+            labels: if is_own { settings } else { group }.labels.clone(),
             ..settings.clone()
         }
     };

@@ -58,7 +58,10 @@ fn guarded(class: Class, filter: MethodFilter, call: Call) -> MethodRouter<Arc<A
         filter,
         move |State(api): State<Arc<Api>>, request: Request| async move {
             match admission::admit(&api, class, request).await {
-                Ok((own, request)) => call(request, own).await,
+                Ok((own, request)) => {
+                    let asker = Arc::clone(&own.engine.asker);
+                    admission::name_limit(call(request, own).await, &asker)
+                }
                 Err(refusal) => refusal,
             }
         },
@@ -158,6 +161,7 @@ pub(super) fn all() -> Vec<Route> {
         route(Status, GET, "/api/v1/alertmanagers", rules::alertmanagers, "Lists the Alertmanagers."),
         route(Write, POST, "/api/v1/write", write::write, "Stores a request of remote write 1.0 or 2.0.").returns(""),
         route(Write, POST, "/api/v1/push", write::write, "Is Mimir's name for /api/v1/write.").returns(""),
+        route(Write, POST, "/api/prom/push", write::write, "Is Cortex's name for /api/v1/write.").returns(""),
         route(Read, POST, "/api/v1/read", remote_read::read, "Answers a request of remote read.").returns(PROTOBUF),
         route(Write, POST, "/api/v1/otlp/v1/metrics", otlp::http, "Stores the metrics of OpenTelemetry, as protobuf or JSON.").returns(PROTOBUF),
         route(Write, POST, "/otlp/v1/metrics", otlp::http, "Is Mimir's name for /api/v1/otlp/v1/metrics.").returns(PROTOBUF),
@@ -181,7 +185,7 @@ pub(super) fn all() -> Vec<Route> {
             .takes("metric_name_pattern"),
         route(Status, GET, "/api/v1/status/archive", archive::status, "Shows what the archive in a bucket has, and what keeps it from working.").answers::<answers::Archive>(),
         route(Status, GET, "/api/v1/status/senders", senders::senders, "Lists the HA pairs that push, with their replicas.").answers::<answers::Senders>(),
-        route(Read, GET, "/api/v1/status/tsdb", tsdb::tsdb, "Counts the active series.")
+        route(Read, GET, "/api/v1/status/tsdb", tsdb::tsdb, "Counts the series in memory.")
             .takes("limit"),
         route(Status, GET, "/api/v1/status/tsdb/blocks", storage::blocks, "Lists the stored days of each ingester."),
         route(Read, GET, "/api/v1/status/active_queries", queries::active, "Lists the running queries of all queriers.").answers::<Vec<answers::ActiveQuery>>(),
@@ -199,6 +203,8 @@ pub(super) fn all() -> Vec<Route> {
         route(Login, GET, "/api/v1/features", features::features, "Lists what is supported and enabled."),
         route(Login, GET, "/api/v1/openapi.yaml", openapi::document, "Returns this document.").returns("application/yaml"),
         route(Read, GET, "/federate", federate::federate, "Returns current samples for another server to scrape.")
+            .takes("match[]").returns(TEXT),
+        route(Read, GET, "/prometheus/federate", federate::federate, "Is /federate for clients that have Mimir's prefix in their URL.")
             .takes("match[]").returns(TEXT),
         route(Login, GET, "/version", status::version, "Returns the version without an envelope.").returns("application/json"),
         route(Status, ACTION, "/-/reload", lifecycle::reload, "Reloads the configuration.").returns(TEXT),

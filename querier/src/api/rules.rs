@@ -75,6 +75,9 @@ async fn groups(api: &Api) -> Result<Groups, ApiError> {
 /// Removes the alerts of other teams from `rule`. Returns true if its labels, or those of an alert, are the caller's own.
 fn keep_visible(rule: &mut v1::Rule, visible: &Visible) -> bool {
     let is_own = visible.has(&labels(&rule.labels));
+    if !rule.last_error.is_empty() {
+        "the evaluation failed; only admins see why, since the error may name the series of any team".clone_into(&mut rule.last_error);
+    }
     let Some(alerting) = &mut rule.alerting else {
         return is_own;
     };
@@ -83,10 +86,6 @@ fn keep_visible(rule: &mut v1::Rule, visible: &Visible) -> bool {
     let state = ["firing", "pending"].into_iter().find(has);
     if alerting.state != "unknown" {
         state.unwrap_or("inactive").clone_into(&mut alerting.state);
-    }
-    if !is_own {
-        // It may name the series of any team.
-        rule.last_error.clear();
     }
     is_own || !alerting.alerts.is_empty()
 }

@@ -241,7 +241,7 @@ async fn search(
         selectors: params.selectors(&api.engine, ApiError::bad_data).await?,
         limit: None,
     };
-    api.engine.count_reads(&query.selectors);
+    api.engine.count_listed(&query.selectors);
     let (texts, warnings) = labels::collect::<String>(
         api,
         query,

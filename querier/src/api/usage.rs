@@ -29,8 +29,6 @@ use crate::{
 const DEFAULT_DAYS: i64 = 30;
 /// The hours of more days would be too many steps for a query.
 const MAX_DAYS: i64 = 400;
-/// With fewer recorded hours, no metric is called unused. A weekly report must have had its turn.
-const MIN_HOURS: usize = 7 * 24;
 /// A selector of a rule that names no metric uses those that it has found in this time.
 const RECENT: Millis = Millis::from_seconds(3600);
 
@@ -47,10 +45,11 @@ pub(super) async fn usage(State(api): State<Arc<Api>>, params: Params) -> Answer
     let (warning, configuration) = (asked.warning(), api.engine.configuration());
     let (is_sent, series) = (is_sent(&asked), series_by_metric(&asked));
     let survey = Survey::of(&api, &params, &configuration, &series).await?;
+    let old = survey.old_metrics().await?;
     let entry = |(name, series): (String, u64)| {
         let users = survey.users([&name].into_iter());
         MetricUsage {
-            state: survey.state(&name, &users),
+            state: survey.state(&name, &users, &old),
             is_recorded: survey.rules.is_recorded(&name),
             name,
             series,
@@ -122,6 +121,7 @@ impl<'c> Survey<'c> {
         // The reads and rules of other teams count, too. The caller's queue pays for finding them.
         let mut asker = (*api.engine.asker).clone();
         asker.is_counted = false;
+        asker.teams.clear();
         let whole = Api {
             engine: api.whole.for_asker(asker, Default::default()),
             access: Access::default(),
@@ -173,12 +173,36 @@ impl<'c> Survey<'c> {
         }
     }
 
-    fn state(&self, metric: &str, users: &Users) -> MetricState {
+    /// Returns the metrics that the caller has had for seven recorded days.
+    async fn old_metrics(&self) -> Result<BTreeSet<String>, ApiError> {
+        let Some(range) = self.records.before_last_week else {
+            return Ok(BTreeSet::new());
+        };
+        let (query, memory) = (
+            SeriesQuery {
+                selectors: Vec::new(),
+                range,
+                limit: None,
+            },
+            self.api.engine.new_request(),
+        );
+        // A name that is missing from an incomplete list only counts as new.
+        Ok(labels::collect(
+            self.api,
+            query,
+            Listed::Values(METRIC_NAME.to_owned()),
+            &memory,
+        )
+        .await?
+        .0)
+    }
+
+    fn state(&self, metric: &str, users: &Users, old: &BTreeSet<String>) -> MetricState {
         if is_own(metric) {
             MetricState::Own
         } else if users.reads > 0 || self.rules.is_needed(metric) {
             MetricState::Used
-        } else if self.records.n_hours < MIN_HOURS || !self.records.gaps.is_empty() {
+        } else if !old.contains(metric) || !self.records.gaps.is_empty() {
             MetricState::Unread
         } else {
             MetricState::Unused

@@ -6,9 +6,11 @@ use config::TeamLimits;
 /// The caller of a request. The default is Pleiades itself.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Asker {
-    /// The teams of the request, of which the first one pays. Empty if it is for all series.
+    /// The IDs of the teams of the request. Empty if it is for all series.
     pub(crate) teams: Vec<String>,
-    /// Those of the first team.
+    /// The team whose queue and memory it uses.
+    pub(crate) payer: Option<String>,
+    /// Those of that team.
     pub(crate) limits: TeamLimits,
     pub(crate) login: Option<String>,
     pub(crate) address: Option<IpAddr>,
@@ -37,7 +39,7 @@ impl Asker {
     }
 
     pub(super) fn queue_owner(&self) -> QueueOwner {
-        match (self.teams.first(), &self.login) {
+        match (&self.payer, &self.login) {
             (Some(team), _) => QueueOwner::Team(team.as_str().into()),
             (None, Some(login)) => QueueOwner::Login(login.as_str().into()),
             (None, None) => QueueOwner::Address(self.address),

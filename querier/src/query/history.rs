@@ -83,7 +83,7 @@ impl History for StoredHistory {
                 QueryError::Parse(_) | QueryError::Eval(_) => {
                     ReplayError::Failed(error.to_string())
                 }
-                QueryError::Timeout(_) | QueryError::Unavailable(_) | QueryError::QueueFull(_) => {
+                QueryError::Timeout(_) | QueryError::Unavailable(_) | QueryError::QueueFull(..) => {
                     ReplayError::Stopped(error.to_string())
                 }
             })?;

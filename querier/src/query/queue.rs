@@ -2,6 +2,7 @@
 use std::{
     collections::{BTreeMap, VecDeque},
     sync::Arc,
+    time::Duration,
 };
 
 use parking_lot::Mutex;
@@ -10,7 +11,7 @@ use tokio::{
     time::{Instant, timeout_at},
 };
 
-use super::{Asker, QueryError, asker::QueueOwner};
+use super::{Asker, MAX_WAITING, QueryError, asker::QueueOwner};
 
 /// A free place goes to the caller with the fewest running queries, and among those to the one that has waited longest.
 pub(super) struct Queue {
@@ -41,6 +42,44 @@ pub(crate) struct Place {
     number: u64,
 }
 
+/// The places of calls that run queries while they hold theirs. Each team has its own, since such a call may wait in the queue of its team.
+pub(crate) struct TeamPlaces {
+    n_places: usize,
+    queues: Mutex<BTreeMap<Option<String>, Arc<Queue>>>,
+}
+
+impl TeamPlaces {
+    pub(crate) fn new(n_places: usize) -> Self {
+        Self {
+            n_places,
+            queues: Mutex::default(),
+        }
+    }
+
+    /// Waits for a place for `asker`.
+    pub(crate) async fn enter(
+        &self,
+        asker: &Asker,
+        timeout: Duration,
+    ) -> Result<Place, QueryError> {
+        let queue = {
+            let mut queues = self.queues.lock();
+            queues.retain(|_, queue| Arc::strong_count(queue) > 1);
+            let max_waiting = if asker.payer.is_some() {
+                MAX_WAITING
+            } else {
+                usize::MAX
+            };
+            Arc::clone(
+                queues
+                    .entry(asker.payer.clone())
+                    .or_insert_with(|| Queue::new(self.n_places, max_waiting)),
+            )
+        };
+        queue.enter(asker, Instant::now() + timeout).await
+    }
+}
+
 impl Queue {
     /// Returns a queue in which each caller may have `max_waiting` queries.
     pub(super) fn new(n_places: usize, max_waiting: usize) -> Arc<Self> {
@@ -66,7 +105,11 @@ impl Queue {
             own.max_running = asker.limits.running_queries;
             let waiting = &mut own.waiting;
             if waiting.len() >= self.max_waiting {
-                return Err(QueryError::QueueFull(self.max_waiting));
+                let setting = own.max_running.map_or(
+                    "--query.max-concurrency",
+                    |_| "running_queries of its team in the teams file",
+                );
+                return Err(QueryError::QueueFull(self.max_waiting, setting));
             }
             state.n_arrived += 1;
             waiting.push_back((state.n_arrived, admit));
@@ -127,8 +170,6 @@ impl Drop for Place {
 
 #[cfg(test)]
 mod tests {
-    use std::time::Duration;
-
     use futures::FutureExt as _;
 
     use super::*;
@@ -158,7 +199,10 @@ mod tests {
                 .iter_mut()
                 .all(|query| query.now_or_never().is_none())
         );
-        assert!(matches!(enter("wall").await, Err(QueryError::QueueFull(2))));
+        assert!(matches!(
+            enter("wall").await,
+            Err(QueryError::QueueFull(2, _))
+        ));
 
         let [mut third, fourth, of_person] = waiting;
         drop(running.0);
@@ -174,12 +218,25 @@ mod tests {
     async fn a_team_at_its_limit_leaves_free_places_to_others() {
         let (queue, deadline) = (Queue::new(3, 2), Instant::now() + Duration::from_secs(1));
         let (mut team, other) = (Asker::default(), Asker::default());
-        (team.teams, team.limits.running_queries) = (vec!["shop".to_owned()], Some(1));
+        (team.payer, team.limits.running_queries) = (Some("shop".to_owned()), Some(1));
         let first = queue.enter(&team, deadline).await.unwrap();
         let mut second = queue.enter(&team, deadline).boxed();
         assert!((&mut second).now_or_never().is_none());
         let _other = queue.enter(&other, deadline).await.unwrap();
         drop(first);
         assert!(second.await.is_ok());
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_team_holds_no_place_that_others_need() {
+        let (places, mut held) = (TeamPlaces::new(1), Vec::new());
+        for payer in [Some("shop"), Some("bank"), None] {
+            let asker = Asker {
+                payer: payer.map(str::to_owned),
+                ..Asker::default()
+            };
+            held.push(places.enter(&asker, Duration::from_secs(1)).await.unwrap());
+            assert!(places.enter(&asker, Duration::from_secs(1)).await.is_err());
+        }
     }
 }

@@ -71,8 +71,19 @@ impl Reader {
             deadline - deadline.saturating_duration_since(Instant::now()) / 4,
         );
         let mut reads = Vec::new();
-        for (index, mut selection) in selections.enumerate() {
-            self.visible.restrict(&mut selection.matchers);
+        let restricted = selections.enumerate().flat_map(|(index, selection)| {
+            let selectors = self.visible.restrict(&selection.matchers).into_iter();
+            selectors.map(move |matchers| {
+                (
+                    index,
+                    Selection {
+                        matchers,
+                        ..selection.clone()
+                    },
+                )
+            })
+        });
+        for (index, selection) in restricted {
             for source in sources {
                 reads.extend(source.query(&selection, own_since).map(
                     |(query, added)| async move {

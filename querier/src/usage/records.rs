@@ -13,6 +13,8 @@ use crate::{
 
 const HOUR: Millis = Millis::from_seconds(3600);
 const DAY: Millis = Millis::from_seconds(86_400);
+/// With fewer recorded hours, no metric is called unused. A weekly report must have had its turn.
+const MIN_HOURS: usize = 7 * 24;
 
 /// The reads of one metric or selector, by reader and team.
 pub(crate) type Reads = BTreeMap<(String, String), ReadCount>;
@@ -30,6 +32,8 @@ pub(crate) struct Records {
     /// The time of the first record.
     pub(crate) since: Option<Timestamp>,
     pub(crate) n_hours: usize,
+    /// The time before the last recorded week, if there is one. Only a metric that existed then has had its chance to be read.
+    pub(crate) before_last_week: Option<TimeRange>,
     /// Why reads may be missing.
     pub(crate) gaps: Vec<String>,
     by_name: BTreeMap<String, Reads>,
@@ -51,6 +55,10 @@ impl Records {
             .await?;
         let hours = hours.first().map_or(&[][..], |series| &series.samples);
         records.n_hours = hours.len();
+        records.before_last_week = hours
+            .iter()
+            .nth_back(MIN_HOURS - 1)
+            .map(|hour| TimeRange::between(hours[0].at - DAY, hour.at));
         if let Some(hour) = hours.first() {
             let first = format!("min(min_over_time(timestamp({USAGE_RECORDING})[1h:1m]))");
             let first = records.query(engine, first, hour.at, HOUR, 1).await?;

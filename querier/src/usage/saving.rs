@@ -54,6 +54,8 @@ async fn save(engine: &Engine, counts: &ReadCounts, querier: &str) -> Result<(),
     let write = async |series| {
         let push = Push {
             series,
+            // Like the results of rules, which no limit of a team refuses.
+            kind: proto::WriteKind::AnyOrder,
             ..Push::default()
         };
         let written = cluster::write(&push, &engine.view.cluster, &engine.components).await;

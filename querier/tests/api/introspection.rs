@@ -41,7 +41,7 @@ async fn each_operation_of_the_openapi_document_has_a_route() {
                 .await;
             assert!(
                 status != 405 && !body.is_empty() && !body.contains("page not found")
-                    || path == "/federate",
+                    || path.ends_with("/federate"),
                 "{line} {path}: {status} {body}"
             );
             n_operations += 1;

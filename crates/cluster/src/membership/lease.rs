@@ -1,5 +1,5 @@
 //! Joins the cluster and renews the lease.
-use std::{collections::HashMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use model::{
     Millis, NodeId, Timestamp,
@@ -29,7 +29,7 @@ pub(super) struct Holder {
     pub(super) cluster: watch::Receiver<Arc<Cluster>>,
     pub(super) node: watch::Sender<Option<NodeId>>,
     pub(super) renewed: watch::Sender<Option<Renewal>>,
-    pub(super) team_series: watch::Sender<HashMap<String, u64>>,
+    pub(super) team_series: watch::Sender<Option<v1::TeamSeries>>,
     pub(super) is_stopping: watch::Receiver<bool>,
     pub(super) is_foreign: watch::Sender<bool>,
 }
@@ -88,7 +88,7 @@ impl Holder {
                             self.clock.compare(Timestamp::from_millis(millis));
                         }
                         if let Some(series) = answer.team_series {
-                            self.team_series.send_replace(series.by_team);
+                            self.team_series.send_replace(Some(series));
                         }
                         let version = answer.version;
                         self.renewed.send_replace(Some(Renewal {
@@ -182,6 +182,7 @@ impl Holder {
             time_millis: None,
             knows_teams: true,
             team_series: load.team_series,
+            team_groups: load.team_groups,
         };
         let renewed = self.discoverers.on_leader(|mut client| {
             let time_millis = Some(self.clock.machine_time().as_millis());

@@ -48,25 +48,37 @@ impl TeamLabels {
         Self::new(patterns)
     }
 
-    /// Returns the labels of the series of `all`. They can be written only if the teams differ in the values of one label at most.
-    pub fn union(all: &[&Self]) -> Option<Self> {
-        let (first, others) = all.split_first()?;
-        if others.is_empty() {
-            return Some((*first).clone());
+    /// Returns selectors that together match the series of `all`. Teams that differ in the values of one label share a selector.
+    ///
+    /// # Errors
+    /// [`MatcherError`] if the values are huge.
+    pub fn union(all: &[&Self]) -> Result<Vec<Vec<Matcher>>, MatcherError> {
+        if let [only] = all {
+            return Ok(vec![only.matchers.clone()]);
         }
-        let (mut patterns, mut differing) = (first.patterns.clone(), BTreeSet::new());
-        for other in others {
-            if !other.patterns.keys().eq(first.patterns.keys()) {
-                return None;
-            }
-            for (name, values) in &other.patterns {
-                if *values != first.patterns[name] {
-                    differing.insert(name);
-                    patterns.get_mut(name)?.0.extend(values.0.iter().cloned());
-                }
+        let mut joined: Vec<BTreeMap<String, Patterns>> = Vec::new();
+        for Self { patterns, .. } in all {
+            let fits = |other: &&mut BTreeMap<String, Patterns>| {
+                other.keys().eq(patterns.keys())
+                    && other
+                        .values()
+                        .zip(patterns.values())
+                        .filter(|(a, b)| a != b)
+                        .count()
+                        <= 1
+            };
+            match joined.iter_mut().find(fits) {
+                Some(other) => other
+                    .values_mut()
+                    .zip(patterns.values())
+                    .for_each(|(values, more)| values.0.extend(more.0.iter().cloned())),
+                None => joined.push(patterns.clone()),
             }
         }
-        Self::new(patterns).ok().filter(|_| differing.len() <= 1)
+        joined
+            .into_iter()
+            .map(|patterns| Ok(Self::new(patterns)?.matchers))
+            .collect()
     }
 }
 

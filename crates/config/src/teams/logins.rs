@@ -21,9 +21,19 @@ pub enum Principal {
     /// The holder of a verified client certificate with this subject alternative name.
     Certificate(String),
     /// The subject of an OIDC token.
-    Oidc(String),
+    Oidc {
+        /// The [name](OidcLogins::name) of the issuer.
+        issuer: String,
+        /// The value of its `username_claim`.
+        name: String,
+    },
     /// A group in an OIDC token.
-    Group(String),
+    Group {
+        /// The [name](OidcLogins::name) of the issuer.
+        issuer: String,
+        /// A value of its `groups_claim`.
+        name: String,
+    },
     /// A user or a service account of Kubernetes.
     Kubernetes(String),
     /// A group of Kubernetes.
@@ -48,6 +58,8 @@ pub struct KubernetesLogins {
 /// An issuer of OpenID Connect.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct OidcLogins {
+    /// Tells its users and groups from those of other issuers. Empty for those that are written `oidc:` and `group:`.
+    pub name: String,
     /// Its URL, exactly as tokens have it.
     pub issuer: String,
     /// A token must be for one of these.
@@ -62,12 +74,13 @@ pub struct OidcLogins {
 
 impl fmt::Display for Principal {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let slash = |issuer: &str| if issuer.is_empty() { "" } else { "/" };
         match self {
             Self::Anonymous => f.write_str("anonymous"),
             Self::User(name) => write!(f, "user:{name}"),
             Self::Certificate(name) => write!(f, "cert:{name}"),
-            Self::Oidc(name) => write!(f, "oidc:{name}"),
-            Self::Group(name) => write!(f, "group:{name}"),
+            Self::Oidc { issuer, name } => write!(f, "oidc{}{issuer}:{name}", slash(issuer)),
+            Self::Group { issuer, name } => write!(f, "group{}{issuer}:{name}", slash(issuer)),
             Self::Kubernetes(name) => write!(f, "kubernetes:{name}"),
             Self::KubernetesGroup(name) => write!(f, "kubernetes-group:{name}"),
         }
@@ -78,21 +91,25 @@ impl Decode for Principal {
     fn decode(node: &Node) -> Result<Self, Error> {
         let forms = "write user:NAME, cert:NAME, oidc:NAME, group:NAME, kubernetes:NAME or kubernetes-group:NAME without a space, or anonymous";
         let text = String::decode(node).map_err(|_| node.invalid(forms))?;
-        let named = text.split_once(':');
-        let principal: fn(String) -> Self = match named {
-            None if text == "anonymous" => return Ok(Self::Anonymous),
-            Some((_, name)) if name.is_empty() || name.starts_with(' ') => {
-                return Err(node.invalid(format!("{}: {forms}", quote(&text))));
-            }
-            Some(("user", _)) => Self::User,
-            Some(("cert", _)) => Self::Certificate,
-            Some(("oidc", _)) => Self::Oidc,
-            Some(("group", _)) => Self::Group,
-            Some(("kubernetes", _)) => Self::Kubernetes,
-            Some(("kubernetes-group", _)) => Self::KubernetesGroup,
-            _ => return Err(node.invalid(format!("{}: {forms}", quote(&text)))),
-        };
-        Ok(principal(named.unwrap_or_default().1.to_owned()))
+        if text == "anonymous" {
+            return Ok(Self::Anonymous);
+        }
+        let invalid = || node.invalid(format!("{}: {forms}", quote(&text)));
+        let (kind, name) = text
+            .split_once(':')
+            .filter(|(_, name)| !name.is_empty() && !name.starts_with(' '))
+            .ok_or_else(invalid)?;
+        let (of_issuer, issuer) = kind.split_once('/').unwrap_or((kind, ""));
+        let (issuer, name) = (issuer.to_owned(), name.to_owned());
+        Ok(match (kind, of_issuer) {
+            ("user", _) => Self::User(name),
+            ("cert", _) => Self::Certificate(name),
+            ("kubernetes", _) => Self::Kubernetes(name),
+            ("kubernetes-group", _) => Self::KubernetesGroup(name),
+            (_, "oidc") => Self::Oidc { issuer, name },
+            (_, "group") => Self::Group { issuer, name },
+            _ => return Err(invalid()),
+        })
     }
 }
 
@@ -114,9 +131,32 @@ impl KubernetesLogins {
 }
 
 impl OidcLogins {
-    pub(super) fn read(fields: &mut Fields<'_>, directory: &Path) -> Result<Self, Error> {
+    /// Reads one issuer, or a list of them.
+    pub(super) fn read_all(node: Option<&Node>, directory: &Path) -> Result<Vec<Self>, Error> {
+        let mut all = Vec::<Self>::new();
+        for item in node.into_iter().flat_map(Node::items) {
+            let mut fields = Fields::new(item, "teams.OIDC")?;
+            let name: Option<String> = fields.get("name")?;
+            if name.is_none() && all.iter().any(|other| other.name.is_empty()) {
+                return Err(item.invalid("a further issuer needs a name, or its users would pass for those of the first: with `name: partner`, write oidc/partner:NAME and group/partner:NAME"));
+            }
+            if name.as_ref().is_some_and(|name| name.contains(':')) {
+                return Err(item.invalid("the name of an issuer cannot have a colon"));
+            }
+            all.push(Self::read(
+                name.unwrap_or_default(),
+                &mut fields,
+                directory,
+            )?);
+            fields.finish()?;
+        }
+        Ok(all)
+    }
+
+    fn read(name: String, fields: &mut Fields<'_>, directory: &Path) -> Result<Self, Error> {
         let issuer = fields.node("issuer").map(url).transpose()?;
         let logins = Self {
+            name,
             issuer: issuer.ok_or_else(|| fields.invalid("oidc needs the URL of the issuer"))?,
             audience: texts(fields.node("audience"))?,
             username_claim: fields.or("username_claim", "sub".to_owned())?,

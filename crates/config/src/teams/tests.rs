@@ -13,7 +13,7 @@ teams:
   shop:
     labels: {namespace: [shop, "shop-.*"]}
     read: [group:shop, user:grafana-shop]
-    limits: {series: 0, query_memory: 1GB}
+    limits: {series: 0, query_memory: 1Gi}
   east:
     labels: {cluster: east}
     write: [cert:east.example.com]
@@ -45,38 +45,86 @@ fn the_first_team_of_a_series_pays() {
             Some("shop"),
         ),
         (&[("cluster", "east"), ("namespace", "web")], Some("east")),
+        (&[("namespace", "east")], Some("namespace=east")),
         (&[("namespace", "web"), ("tenant", "t")], Some("web")),
         (
             &[("cluster", "west"), ("namespace", "web"), ("tenant", "t")],
-            Some("t"),
+            Some("tenant=t"),
         ),
         (&[("cluster", "west"), ("namespace", "web")], None),
     ] {
         let labels = Labels::from_pairs(pairs.iter().copied());
-        assert_eq!(teams.payer(&labels), payer, "{labels}");
+        assert_eq!(teams.payer(&labels).as_deref(), payer, "{labels}");
     }
 }
 
 #[test]
-fn teams_combine_only_if_they_differ_in_one_label() {
+fn teams_share_a_selector_if_they_differ_in_one_label() {
     let teams = parse(FILE).unwrap();
-    let [shop, east, bank] = [0, 1, 2].map(|i| &teams.teams[i].labels);
-    let union =
-        |all: &[&TeamLabels]| TeamLabels::union(all).map(|one| format!("{:?}", one.matchers()));
-    let both = r#"[namespace=~"(?:(?i)safe)|bank|shop|shop-.*"]"#;
-    assert_eq!(union(&[shop, bank]).unwrap(), both);
-    assert_eq!(union(&[shop, east]), None);
-
-    let of = |cluster, namespace| {
-        let labels = TeamLabels::default().with("cluster", cluster).unwrap();
-        labels.with("namespace", namespace).unwrap()
-    };
+    let union = TeamLabels::union(&[0, 1, 2].map(|i| &teams.teams[i].labels));
     assert_eq!(
-        union(&[&of("a", ".*")]).unwrap(),
-        r#"[cluster="a", namespace=".*"]"#
+        format!("{:?}", union.unwrap()),
+        r#"[[namespace=~"(?:(?i)safe)|bank|shop|shop-.*"], [cluster="east"]]"#
     );
-    assert!(union(&[&of("a", "x"), &of("a", "y"), &of("a", "z")]).is_some());
-    assert_eq!(union(&[&of("a", "x"), &of("a", "y"), &of("b", "x")]), None);
+}
+
+#[test]
+fn the_union_of_any_teams_has_exactly_their_series() {
+    let places = Vec::from_iter(
+        ["a", "b", "c"]
+            .into_iter()
+            .flat_map(|cluster| ["x", "y", ".*"].map(|namespace| (cluster, namespace))),
+    );
+    let teams = Vec::from_iter(places.iter().map(|(cluster, namespace)| {
+        TeamLabels::default()
+            .with("cluster", cluster)
+            .unwrap()
+            .with("namespace", namespace)
+            .unwrap()
+    }));
+    for chosen in 1..1 << places.len() {
+        let is_chosen = |index: &usize| chosen >> index & 1 == 1;
+        let union = TeamLabels::union(&Vec::from_iter(
+            (0..places.len())
+                .filter(is_chosen)
+                .map(|index| &teams[index]),
+        ))
+        .unwrap();
+        for (index, (cluster, namespace)) in places.iter().enumerate() {
+            let labels = Labels::from_pairs([("cluster", cluster), ("namespace", namespace)]);
+            assert_eq!(
+                union
+                    .iter()
+                    .any(|selector| Matcher::all_match(selector, &labels)),
+                is_chosen(&index),
+                "{labels} in {union:?}"
+            );
+        }
+    }
+}
+
+#[test]
+fn what_is_probably_not_meant_is_pointed_out_with_its_line() {
+    assert_eq!(Teams::doubts(FILE, None), [""; 0]);
+    let text = r"kubernetes:
+admins: [user:nobody, 'cert:*.corp.test']
+shared_metrics: [node_*]
+teams:
+  read:
+    labels:
+      cluster: [prod.eu, 'prod\.us', 'prod[.,]*as', 'a.{1,2}', '(ab)*\d*c']
+      namespace: shop, bank
+---
+limits: {series: 1}";
+    expect![[r#"
+        line 1: an empty section kubernetes has no effect; write `kubernetes: {}` to make each namespace a team
+        line 2: "cert:*.corp.test" is compared as it stands, and * is no wildcard here
+        line 2: "user:nobody" is not among basic_auth_users of the web configuration
+        line 3: "node_*" is a regular expression, in which * repeats the character before it; write .* for any text
+        line 7: "prod.eu" is a regular expression, in which the dot matches any character; write [.] for a dot
+        line 8: "shop, bank" is a regular expression, in which the comma is a part of the value; write a|b for either
+        line 10: only the first YAML document counts, and this line is not a part of it"#]]
+    .assert_eq(&Teams::doubts(text, Some(&crate::WebConfig::default())).join("\n"));
 }
 
 #[test]
@@ -100,6 +148,8 @@ fn an_invalid_file_names_its_line() {
         "teams:\n  a: {labels: {namespace: a}}\n  a: {labels: {namespace: b}}",
         "teams:\n  a:\n    labels: {namespace: a}\n    limits: {query_memory: much}",
         "admins: [user:a]\nshared_metrics: ['.*']",
+        "oidc:\n- {issuer: 'https://a', audience: a}\n- {issuer: 'https://b', audience: a}",
+        "oidc: {issuer: 'https://a', audience: a}\nadmins: [group/partner:ops]",
     ];
     let error = |text: &str| {
         let error = parse(text).unwrap_err();
@@ -128,5 +178,7 @@ fn an_invalid_file_names_its_line() {
         3: yaml: unmarshal errors:  line 3: field a already set in type teams.Teams
         4: units: invalid much
         2: ".*": this also matches series without the label; write .+ for any value
+        3: a further issuer needs a name, or its users would pass for those of the first: with `name: partner`, write oidc/partner:NAME and group/partner:NAME
+        2: group/partner:ops needs an issuer with the name "partner"
     "#]].assert_eq(&String::from_iter(files.map(error)));
 }

@@ -327,7 +327,7 @@ fn a_duplicate_replica_is_dropped_in_any_order() {
             .map(|s| replica_samples.add(s).n_samples)
             .sum();
         assert_eq!(n_sent - n_dropped, 2);
-        assert_eq!(replica_samples.groups[&GroupKey(1)], slices(&whole));
+        assert_eq!(replica_samples.groups[&(GroupKey(1), 0)], slices(&whole));
     }
 }
 

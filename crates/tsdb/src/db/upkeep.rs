@@ -1,4 +1,5 @@
 //! Compacts, seals, indexes and drops what is stored, and describes it.
+mod active;
 mod archived;
 pub(super) mod compact;
 pub(super) mod days;

@@ -62,27 +62,31 @@ impl ActiveIndex {
         matching(self, matchers).expect("an index in memory cannot fail")
     }
 
-    /// Removes the series that pass `matchers` from `ids`, and counts them by the values of `label`, or else together under an empty name.
+    /// Removes the series that pass `matchers` from `ids`, and returns them by the values of `label`, or else together under an empty value.
     /// Series without the label stay.
-    pub(crate) fn take_counted(
+    pub(crate) fn take_matching(
         &self,
         ids: &mut RoaringBitmap,
         matchers: &[Matcher],
         label: Option<&str>,
-    ) -> Vec<(String, u64)> {
+    ) -> Vec<(String, RoaringBitmap)> {
         let found = self.matching(matchers) & &*ids;
         let Some(label) = label else {
             *ids -= &found;
-            return vec![(String::new(), found.len())];
+            return vec![(String::new(), found)];
         };
         let Some(values) = self.names.get(label) else {
             return Vec::new();
         };
         *ids -= &found & &values.any;
-        let counts =
-            (values.postings.iter()).map(|(value, all)| (value, all.intersection_len(&found)));
-        let counts = counts.filter(|(_, n_series)| *n_series > 0);
-        counts.map(|(value, n)| (value.to_string(), n)).collect()
+        let by_value = values
+            .postings
+            .iter()
+            .map(|(value, all)| (value, all & &found));
+        by_value
+            .filter(|(_, some)| !some.is_empty())
+            .map(|(value, some)| (value.to_string(), some))
+            .collect()
     }
 
     /// Returns the usage of each label name in the series `ids`.
@@ -280,15 +284,17 @@ mod tests {
         assert_eq!(index.counted(|_| true, &selectors).len(), 3);
 
         let mut ids = of(&[0, 1]);
-        assert_eq!(
-            index.take_counted(&mut ids, &up, Some("x")),
-            named(&[("1", 1)])
-        );
-        assert_eq!(index.take_counted(&mut ids, &up, None), named(&[("", 2)]));
-        assert_eq!(
-            index.take_counted(&mut ids, &[], Some("job")),
-            named(&[("a", 1)])
-        );
+        let mut take = |matchers: &[Matcher], label| {
+            Vec::from_iter(
+                index
+                    .take_matching(&mut ids, matchers, label)
+                    .into_iter()
+                    .map(|(value, some)| (value, some.len())),
+            )
+        };
+        assert_eq!(take(&up, Some("x")), named(&[("1", 1)]));
+        assert_eq!(take(&up, None), named(&[("", 2)]));
+        assert_eq!(take(&[], Some("job")), named(&[("a", 1)]));
     }
 
     #[test]

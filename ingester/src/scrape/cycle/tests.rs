@@ -95,7 +95,7 @@ impl Scraper {
     }
 
     fn observe(&mut self, page: Result<&Page, &ScrapeError>) -> Observation {
-        let define = |series: &[Labels]| self.dictionary.define(series);
+        let define = |series: &[Labels], _| self.dictionary.define(series);
         self.cycle
             .observe(page, self.slot, Duration::from_millis(500), define)
     }

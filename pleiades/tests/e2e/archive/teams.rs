@@ -23,13 +23,22 @@ use crate::{
 
 const NOON: i64 = DAY / 2;
 const N_DAYS: i64 = 4;
+/// The user `shop` has the same series with either: by one team, or by overlapping ones that differ in several labels.
+const ONE_TEAM: &str = "
+  shop: {labels: {namespace: [shop, 'shop-.*']}, read: [user:shop]}";
+const SEVERAL_TEAMS: &str = "
+  one: {labels: {namespace: shop-2, instance: a}, read: [user:shop]}
+  shop: {labels: {namespace: shop}, read: [user:shop]}
+  pods: {labels: {pod: 'shop-.+', instance: [a, b]}, read: [user:shop]}
+  rest: {labels: {namespace: 'shop-.*', instance: c}, read: [user:shop]}
+  empty: {labels: {namespace: bank, instance: d}, read: [user:shop]}
+  page: {labels: {job: page, __name__: 'pods_.+', namespace: 'sho.'}, read: [user:shop]}";
+/// The file without those.
 const TEAMS: &str = "
 admins: [user:root]
 shared_metrics: ['node_.*']
 teams:
-  shop: {labels: {namespace: [shop, 'shop-.*']}, read: [user:shop]}
-  bank: {labels: {namespace: bank}, read: [user:bank]}
-";
+  bank: {labels: {namespace: bank}, read: [user:bank]}";
 const QUERIES: [&str; 12] = [
     "level",
     "sum(level)",
@@ -176,7 +185,9 @@ impl Site {
         );
         let paths = paths.split(' ').map(|path| format!("/api/v1/{path}"));
         paths
-            .chain(["/federate?match[]=%7Bjob='page',__name__=~'p.*|s.*bank'%7D".to_owned()])
+            .chain(["", "/prometheus"].map(|prefix| {
+                format!("{prefix}/federate?match[]=%7Bjob='page',__name__=~'p.*|s.*bank'%7D")
+            }))
             .collect()
     }
 
@@ -195,11 +206,12 @@ impl Site {
         );
         let mut jobs =
             job("page", "", "") + &job("shop", "shop", own) + &job("no-shop", "shop", dropped);
-        let mut rules = "groups:\n- name: all\n  interval: 1s\n  rules:\n  - {alert: Busy, expr: pods_total > 0}\n  \
+        let mut rules = "groups:\n- name: all\n  interval: 1s\n  rules:\n  \
+            - {record: 'shop:fails', expr: 'pods_total + on () pods_total', labels: {namespace: shop}}\n  - {alert: Busy, expr: pods_total > 0}\n  \
             - {record: 'shop:one', expr: vector(1), labels: {namespace: shop}}\n".to_owned();
         if round > 0 {
             jobs += &(job("bank", "bank", own) + &job("no-bank", "bank", dropped));
-            rules += "- name: bank\n  interval: 1s\n  rules:\n  - {alert: Robbed, expr: missing or vector(1), labels: {namespace: bank}}\n";
+            rules += "- name: bank\n  labels: {vault: secret}\n  interval: 1s\n  rules:\n  - {alert: Robbed, expr: missing or vector(1), labels: {namespace: bank}}\n";
         }
         fs::write(self.path("rules.yml"), rules).unwrap();
         fs::write(
@@ -282,7 +294,7 @@ async fn answer(site: &Site, api: &Api, path: &str) -> Value {
         return format!("{} bytes: {:?}", body.len(), model::Fingerprint::of(&body)).into();
     }
     let text = String::from_utf8(api.body(path).await.unwrap().to_vec()).unwrap();
-    if path.starts_with("/federate") {
+    if path.contains("/federate") {
         return text
             .lines()
             .map(|line| line.rsplit_once(' ').unwrap().0)
@@ -299,13 +311,25 @@ async fn answer(site: &Site, api: &Api, path: &str) -> Value {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_team_gets_the_answers_of_its_own_prometheus_whatever_other_teams_store() {
+    assert_isolated(ONE_TEAM).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn so_does_a_member_of_teams_that_differ_in_several_labels() {
+    assert_isolated(SEVERAL_TEAMS).await;
+}
+
+async fn assert_isolated(own_teams: &str) {
     let seed = std::env::var("PROPTEST_RNG_SEED")
         .map_or_else(|_| fastrand::u64(..), |text| text.parse().unwrap());
     let (site, mut rng) = (Site::at(NOON).await, Rng::with_seed(seed));
     let of_bank = Arc::new(Mutex::new("pods_total{namespace=\"bank\"} 2\n".to_owned()));
     let page = serve_pages(&site, &of_bank).await;
     site.configure(&page, 0);
-    let ([teams, web], [url, sync]) = (files(site.dir.path(), TEAMS), site.flags());
+    let ([teams, web], [url, sync]) = (
+        files(site.dir.path(), &[TEAMS, own_teams].concat()),
+        site.flags(),
+    );
     let mut flags = [
         "--discoverers=1",
         "--ingesters=2",
@@ -422,6 +446,30 @@ async fn a_team_gets_the_answers_of_its_own_prometheus_whatever_other_teams_stor
                 .await;
         }
     }
+    let (start, end) = (site.midnight, site.midnight + 10);
+    let backtest = format!(
+        "/api/v1/rules/backtest?rules[]=%7Balert:%20A,%20expr:%20level%7D&group=bank&start={start}&end={end}"
+    );
+    for (path, of_bank) in [
+        (&*backtest, "vault"),
+        ("/api/v1/rules?rule_name[]=shop:fails", "duplicate series"),
+    ] {
+        for (caller, is_shown) in [(&root, true), (&shop, false)] {
+            let text = caller.data(path).await.unwrap().to_string();
+            assert_eq!(text.contains(of_bank), is_shown, "{path}: {text}");
+        }
+    }
+    let advice = shop
+        .data("/api/v1/status/usage/drop?match[]=pods_total")
+        .await
+        .unwrap();
+    assert!(
+        advice["steps"][0]["yaml"]
+            .as_str()
+            .unwrap()
+            .contains("'namespace'"),
+        "{advice}"
+    );
     for (path, before) in &rounds[0] {
         assert_eq!(rounds[1][path], *before, "seed {seed}: {path}");
     }

@@ -67,19 +67,22 @@ async fn a_role_binding_grants_a_namespace_and_its_removal_ends_that_within_a_mi
         })
         .await
         .unwrap();
-    let role = r#"{"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "ClusterRole", "metadata": {"name": "metrics"},
-        "rules": [{"apiGroups": ["metrics.k8s.io"], "resources": ["pods"], "verbs": ["get"]}]}"#;
-    fs::write(dir.path().join("role.json"), role).unwrap();
+    let shipped = concat!(
+        env!("CARGO_MANIFEST_DIR"),
+        "/../deploy/components/teams/rbac.yaml"
+    );
+    fs::copy(shipped, dir.path().join("rbac.yaml")).unwrap();
     for args in [
-        "create --validate=false -f role.json",
+        "create namespace pleiades",
+        "create --validate=false -f rbac.yaml",
         "create namespace shop",
         "create serviceaccount querier",
         "create serviceaccount grafana",
         "create serviceaccount app -n shop",
         "create serviceaccount other -n shop",
         "create clusterrolebinding querier --clusterrole=system:auth-delegator --serviceaccount=default:querier",
-        "create clusterrolebinding grafana --clusterrole=metrics --serviceaccount=default:grafana",
-        "create rolebinding app -n shop --clusterrole=metrics --serviceaccount=shop:app --group=developers",
+        "create clusterrolebinding grafana --clusterrole=pleiades-reader --serviceaccount=default:grafana",
+        "create rolebinding app -n shop --clusterrole=pleiades-reader --serviceaccount=shop:app --group=developers",
     ] {
         kubectl(args).await.unwrap();
     }
@@ -93,7 +96,8 @@ async fn a_role_binding_grants_a_namespace_and_its_removal_ends_that_within_a_mi
     fs::write(dir.path().join("token"), token("querier").await).unwrap();
     let teams = format!(
         "admins: [user:root]\nkubernetes: {{api_server: '{url}', authorization: {{credentials_file: token}}, tls_config: {{ca_file: apiserver.crt}}}}\n\
-         teams: {{bank: {{labels: {{namespace: bank}}, read: [kubernetes-group:developers]}}}}"
+         oidc: {{issuer: '{url}', audience: grafana}}\n\
+         teams: {{shop: {{labels: {{cluster: shop}}, read: [user:shop]}}, bank: {{labels: {{namespace: bank}}, read: [kubernetes-group:developers]}}}}"
     );
     let (_server, api) = start(dir.path(), &teams, &[]).await;
     let of_app = token("app -n shop").await;
@@ -116,6 +120,17 @@ async fn a_role_binding_grants_a_namespace_and_its_removal_ends_that_within_a_mi
         ),
     ] {
         assert_eq!(seen(caller, "namespace").await, wanted);
+    }
+    // The team `shop` of the file has only the name of that namespace.
+    let namesake = login(&api, "shop");
+    namesake.query("kestrel", None).await.unwrap();
+    for (caller, is_seen) in [(&namesake, true), (&app, false)] {
+        let top = caller
+            .data("/api/v1/status/top_queries")
+            .await
+            .unwrap()
+            .to_string();
+        assert_eq!(top.contains("kestrel"), is_seen, "{top}");
     }
     assert_eq!(push(&grafana, &["m"]).await.0, 403);
     assert_eq!(

@@ -114,9 +114,11 @@ async fn only_a_current_token_of_the_issuer_counts_also_while_that_is_down() {
     let keys =
         [(&Key::None(""), "0"), (&rsa, "1"), (&elliptic, "2")].map(|(key, id)| key.published(id));
     let keys = Arc::new(Mutex::new(Some(keys.to_vec())));
-    let issuer = start_issuer(&keys).await;
+    let (issuer, partner) = (start_issuer(&keys).await, start_issuer(&keys).await);
     let teams = format!(
-        "admins: [user:root]\noidc: {{issuer: '{issuer}', audience: [grafana]}}\nteams:\n  \
+        "admins: [user:root]\noidc:\n- {{issuer: '{issuer}', audience: [grafana]}}\n\
+         - {{issuer: '{partner}', audience: [grafana], name: partner, groups_claim: realm.roles}}\nteams:\n  \
+         web: {{labels: {{namespace: web}}, read: [group/partner:shop]}}\n  \
          shop: {{labels: {{namespace: shop}}, read: [group:shop]}}\n  bank: {{labels: {{namespace: bank}}, read: [oidc:ann]}}"
     );
     let (_server, api) = start(dir.path(), &teams, &[]).await;
@@ -147,8 +149,15 @@ async fn only_a_current_token_of_the_issuer_counts_also_while_that_is_down() {
             &rsa,
             Some("1"),
             json!({"sub": "root", "groups": []}),
-            "403 oidc:root may read no team",
+            "403 oidc:root may read no team; the groups of the token are none",
         ),
+        (
+            &rsa,
+            Some("1"),
+            json!({"iss": partner, "sub": "ann", "realm": {"roles": ["shop"]}}),
+            "web",
+        ),
+        (&rsa, Some("1"), json!({"nbf": now() as u64 + 20}), "shop"),
         (
             &rsa,
             Some("1"),
@@ -171,13 +180,15 @@ async fn only_a_current_token_of_the_issuer_counts_also_while_that_is_down() {
             &rsa,
             Some("1"),
             json!({"aud": "other"}),
-            "401 the token is for another audience",
+            &format!(
+                r#"401 the token is for another audience, "other"; the teams file must have that under `audience` of the issuer "{issuer}""#
+            ),
         ),
         (
             &rsa,
             Some("1"),
             json!({"iss": "https://other.invalid"}),
-            "401 the token is from another issuer",
+            r#"401 the token is from another issuer, "https://other.invalid", for the audience "grafana"; the teams file must have exactly these in `oidc`"#,
         ),
         (
             &later,
@@ -216,6 +227,17 @@ async fn only_a_current_token_of_the_issuer_counts_also_while_that_is_down() {
             "{changes}"
         );
     }
+    let refusal = seen_with(&rsa, Some("1"), json!({"iss": partner})).await;
+    assert!(
+        refusal.starts_with(
+            r#"403 oidc/partner:bob may read no team; the token lacks the claim "realm.roles""#
+        ),
+        "{refusal}"
+    );
+    // A key that was replaced just now counts at once, even under an old ID.
+    keys.lock().as_mut().unwrap()[2] = later.published("2");
+    assert_eq!(seen_with(&later, Some("2"), json!({})).await, "shop");
+
     // The token of a person counts, and not the password of the Grafana that forwards it.
     let forwarded =
         login(&api, "root").with_header("x-id-token", &rsa.token(Some("1"), &claims(json!({}))));

@@ -566,7 +566,7 @@ fn a_second_value_is_refused_after_its_series_has_left_memory() {
     for hour in 1..12 {
         db.maintain(at(hour * HOUR)).unwrap();
     }
-    assert!(!db.has_pushed_series(model::SeriesId::of(&labels)));
+    assert_eq!(db.pushed_labels(model::SeriesId::of(&labels).into()), None);
     let samples = [10, 20, 30].map(|time| Sample {
         at: at(time),
         value: 1.0,

@@ -13,6 +13,7 @@ use store::Batch;
 
 use self::blocks::{ReceivedBlock, ReceivedColumn, build_blocks};
 use crate::{
+    activity::MAX_SILENCE,
     block::{Compression, compacted_order},
     db::{
         EXPLICIT_BEFORE, Tsdb,
@@ -131,10 +132,17 @@ impl Tsdb {
             let slots = slices.iter().filter_map(|slice| slice.rows.first());
             let first = slots.map(|row| row.slot).min();
             let pushed = slices.iter().filter(|slice| slice.group.is_pushed());
-            let last_pushed = pushed.filter_map(|slice| Some(slice.rows.last()?.at)).max();
+            let last_pushed = Vec::from_iter(
+                pushed.filter_map(|slice| Some((slice.group, slice.rows.last()?.at))),
+            );
             let outcome = self.store_slices(slices, arrivals, find_new);
-            if let Some(last) = last_pushed {
+            for (key, last) in last_pushed {
                 self.head.hide_until(last);
+                if last >= self.times.now() - MAX_SILENCE
+                    && let Some(group) = self.head.pushed_group(key)
+                {
+                    group.lock().n_unrecalled += 1;
+                }
             }
             self.head.dictionary_ids.lock().end_transfer();
             if let Some(first) = first {

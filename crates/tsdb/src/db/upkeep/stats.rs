@@ -1,7 +1,7 @@
 //! Statistics of the database: for placement, for `/api/v1/status/tsdb` and for the metrics of the process.
 use std::{collections::BTreeMap, sync::atomic::Ordering::Relaxed};
 
-use model::{Matcher, Millis, Shard, TimeRange};
+use model::{Matcher, Shard, TimeRange};
 use store::StoreUsage;
 
 use crate::{
@@ -9,9 +9,6 @@ use crate::{
     error::RejectReason,
     index::{CardinalityStats, LabelUsage},
 };
-
-/// How long after its last sample a pushed series counts as active.
-const ACTIVE: Millis = Millis::from_seconds(15 * 60);
 
 /// The state of a database at one moment.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -93,19 +90,6 @@ impl Tsdb {
         }
     }
 
-    /// Divides the pushed series in memory among `parts`: each counts in the first part whose matchers it passes. A part with a label
-    /// takes only series that have it, and counts them by its values. Any other part has one count, with an empty name.
-    pub fn divide_pushed(
-        &self,
-        wanted: impl Fn(Shard) -> bool,
-        parts: &[(&[Matcher], Option<&str>)],
-    ) -> Vec<Vec<(String, u64)>> {
-        let index = self.head.index.read();
-        let mut ids = index.counted(|group| group.is_pushed() && wanted(group.shard()), &[]);
-        let count = |&(matchers, label): &(_, _)| index.take_counted(&mut ids, matchers, label);
-        parts.iter().map(count).collect()
-    }
-
     /// Returns the current statistics.
     pub fn stats(&self) -> Stats {
         let counters = &self.counters;
@@ -134,15 +118,15 @@ impl Tsdb {
             let group = group.lock();
             stats.n_groups += 1;
             stats.n_head_rows += group.rows.len() as u64;
-            stats.add_active_series(group.key.shard(), group.n_active);
+            stats.add_active_series(group.key.shard(), group.n_newest);
         }
-        let since = self.times.now() - ACTIVE;
+        let now = self.times.now();
         for group in self.head.all_pushed_groups() {
             let group = group.lock();
             stats.n_groups += 1;
             for page in &group.pages {
                 stats.n_head_rows += page.head.n_rows() as u64;
-                stats.add_active_series(group.key.shard(), page.n_active(since));
+                stats.add_active_series(group.key.shard(), page.n_active(now));
             }
         }
         stats

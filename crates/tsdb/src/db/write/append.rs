@@ -38,22 +38,27 @@ pub enum AppendOutcome {
     Ignored,
 }
 
-/// Calls `define` with the series that exist in `group` or that `admit` accepts.
+/// Calls `define` with the series that `admit` accepts.
 pub(crate) fn define_admitted(
     group: &mut Group,
     labels: &[Labels],
-    mut admit: impl FnMut(&Labels) -> bool,
+    mut admit: impl FnMut(&Labels, bool) -> bool,
     define: impl FnOnce(&mut Group, &[Labels]) -> SeriesOrdinals,
 ) -> SeriesOrdinals {
     let exists = |labels: &Labels| {
         let mut dictionaries = group.dictionaries.iter().rev();
         dictionaries.any(|dictionary| dictionary.find(labels).is_some())
     };
-    let is_admitted: Vec<bool> = labels
-        .iter()
-        .zip(group.current().find_all(labels))
-        .map(|(l, found)| found.is_some() || exists(l) || admit(l))
-        .collect();
+    let found = labels.iter().zip(group.current().find_all(labels));
+    let of_known = Vec::from_iter(
+        found.map(|(l, found)| (found.is_some() || exists(l)).then(|| admit(l, true))),
+    );
+    let is_admitted = Vec::from_iter(
+        labels
+            .iter()
+            .zip(of_known)
+            .map(|(l, verdict)| verdict.unwrap_or_else(|| admit(l, false))),
+    );
     if is_admitted.iter().all(|is_admitted| *is_admitted) {
         return define(group, labels);
     }
@@ -95,13 +100,13 @@ impl Tsdb {
         self.with_group(group, |group| self.define_in(group, labels))
     }
 
-    /// Like [`Tsdb::define`], but calls `admit` for each series that no dictionary of the group in memory contains.
+    /// Like [`Tsdb::define`], but calls `admit` for each series, and tells it whether that is in memory. Those in memory come first.
     /// Series that are not admitted get [`Ordinal::REJECTED`](crate::Ordinal::REJECTED).
     pub fn define_admitted(
         &self,
         group: GroupKey,
         labels: &[Labels],
-        admit: impl FnMut(&Labels) -> bool,
+        admit: impl FnMut(&Labels, bool) -> bool,
     ) -> SeriesOrdinals {
         self.with_group(group, |group| {
             define_admitted(group, labels, admit, |group, labels| {

@@ -187,12 +187,6 @@ impl Tsdb {
         self.push(series, stamp, true)
     }
 
-    /// Returns true if a pushed series is in memory.
-    pub fn has_pushed_series(&self, id: SeriesId) -> bool {
-        let group = self.head.pushed_group(id.group);
-        group.is_some_and(|group| group.lock().has(id.fingerprint))
-    }
-
     /// Returns the labels of a pushed series, unless its ID is unknown.
     pub fn pushed_labels(&self, series: SeriesName<'_>) -> Option<Labels> {
         match series {

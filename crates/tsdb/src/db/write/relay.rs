@@ -1,7 +1,7 @@
 //! A group whose rows are sent to other databases and not stored.
 use std::sync::Arc;
 
-use model::{GroupKey, Labels, RowHeader};
+use model::{GroupKey, Labels, RowHeader, Timestamp};
 use parking_lot::Mutex;
 
 use super::{
@@ -27,7 +27,7 @@ impl RelayGroup {
     pub fn define_admitted(
         &self,
         labels: &[Labels],
-        admit: impl FnMut(&Labels) -> bool,
+        admit: impl FnMut(&Labels, bool) -> bool,
     ) -> SeriesOrdinals {
         define_admitted(&mut self.group.lock(), labels, admit, |group, labels| {
             let next_id = || self.db.head.dictionary_ids.lock().allocate();
@@ -36,6 +36,11 @@ impl RelayGroup {
                 dictionary: group.current().id,
             }
         })
+    }
+
+    /// Like [`Tsdb::n_active_scraped`].
+    pub fn n_active(&self, now: Timestamp) -> Option<u64> {
+        self.group.lock().n_active(now)
     }
 
     /// Returns a row to send.
@@ -57,11 +62,12 @@ impl RelayGroup {
         group.dictionaries.retain(|old| old.id == dictionary);
         let values = PackedRow::pack(values);
         // `Group::define` needs the last row to detect that most of the dictionary is unused.
-        group.rows = vec![HeadRow {
+        group.rows.clear();
+        group.push(HeadRow {
             header,
             generation: 0,
             values: values.clone(),
-        }];
+        });
         Ok(OutgoingRow {
             group: Arc::clone(&self.group),
             header,

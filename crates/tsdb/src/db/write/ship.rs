@@ -242,7 +242,7 @@ mod tests {
                 let labels = page(first * 100..first * 100 + 150);
                 let mut row = scrape(&sender, &labels, slot);
                 if is_relayed {
-                    let values = values(&relay.define_admitted(&labels, |_| true), slot);
+                    let values = values(&relay.define_admitted(&labels, |_, _| true), slot);
                     row = relay.outgoing(head(slot), &values).unwrap();
                 }
                 let encoded = row.encode(&mut sent).unwrap();

@@ -94,6 +94,7 @@ impl LoadedPushedGroup {
     /// Returns the group and adds its series to the active index.
     pub(super) fn into_group(self, db: &Tsdb, key: GroupKey) -> PushedGroup {
         let mut group = PushedGroup::new(key, db.head.first_sequence, db.head.new_running_digest());
+        group.n_unrecalled = 1;
         let mut pages: BTreeMap<DictionaryId, Page> = BTreeMap::new();
         for (id, mut dictionary) in self.dictionaries {
             dictionary.sort();

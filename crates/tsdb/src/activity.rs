@@ -1,0 +1,26 @@
+//! Which series are active. The limits of teams, and all that shows their use, count these.
+//!
+//! A series is active from a sample until it ends, or has had no sample for 15 minutes. A pushed series ends with its staleness marker, and a
+//! scraped one when a page lacks it or its target is removed. A failed scrape ends nothing, so that a target has its series again after an outage.
+use model::{Millis, Sample, Timestamp, is_stale_nan};
+
+/// How long a series stays active without a sample.
+pub(crate) const MAX_SILENCE: Millis = Millis::from_seconds(15 * 60);
+
+/// What memory knows of a pushed series.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Activity {
+    /// The series is not in memory.
+    Absent,
+    /// It has ended, or is silent.
+    Inactive,
+    /// Its samples are only on disk, where no count has looked since the start.
+    Uncertain,
+    /// It is active.
+    Active,
+}
+
+/// Returns true if a pushed series with this `newest` sample is active.
+pub fn is_active(newest: Sample, now: Timestamp) -> bool {
+    newest.at >= now - MAX_SILENCE && !is_stale_nan(newest.value)
+}

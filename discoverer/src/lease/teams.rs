@@ -1,0 +1,156 @@
+//! Adds up the active series that ingesters report for each team.
+use std::{
+    cmp::Reverse,
+    collections::{BTreeMap, BTreeSet, HashMap},
+    time::Duration,
+};
+
+use cluster::MAX_TEAM_GROUPS;
+use model::{DynSort as _, NodeId};
+use proto::v1::TeamGroups;
+
+use super::{LeaseStatus, Leases, Load};
+
+/// The reports are merged at most once in this time, however many ingesters ask.
+const MERGE_PAUSE: Duration = Duration::from_millis(500);
+
+impl Leases {
+    /// Returns the active series of each team on those of `nodes` that have a lease at `now`. `None` until all have had the time to report.
+    pub fn team_series(
+        &self,
+        nodes: impl Iterator<Item = NodeId>,
+        now: Duration,
+    ) -> Option<HashMap<String, u64>> {
+        let mut sums = HashMap::new();
+        for node in nodes {
+            match self.status(node, now) {
+                LeaseStatus::Unknown => return None,
+                // The next replicas of its shards count them.
+                LeaseStatus::Expired => {}
+                LeaseStatus::Valid => {
+                    for (team, n_series) in &self.by_node[&node].load.team_series {
+                        *sums.entry(team.clone()).or_default() += n_series;
+                    }
+                }
+            }
+        }
+        Some(sums)
+    }
+
+    /// Returns the highest number of series that an ingester with a lease has reported for each team and group.
+    pub fn team_groups(&mut self, now: Duration) -> Vec<TeamGroups> {
+        self.merged_groups
+            .take_if(|(at, _)| now >= *at + MERGE_PAUSE);
+        let loads = self
+            .by_node
+            .values()
+            .filter(|lease| now < lease.expires)
+            .map(|lease| &lease.load);
+        self.merged_groups
+            .get_or_insert_with(|| (now, merge(loads, MAX_TEAM_GROUPS)))
+            .1
+            .clone()
+    }
+}
+
+/// Merges up to `budget` entries, of the teams that are nearest to their limits. Leaves out a team of which an ingester reports only a sum.
+fn merge<'a>(loads: impl Iterator<Item = &'a Load>, mut budget: usize) -> Vec<TeamGroups> {
+    let (mut by_team, mut incomplete) =
+        (BTreeMap::<&str, Vec<&TeamGroups>>::new(), BTreeSet::new());
+    for load in loads {
+        let reported = BTreeSet::from_iter(load.team_groups.iter().map(|report| &report.team));
+        incomplete.extend(
+            load.team_series
+                .iter()
+                .filter(|(team, n)| **n > 0 && !reported.contains(team))
+                .map(|(team, _)| team.as_str()),
+        );
+        for report in &load.team_groups {
+            by_team.entry(&report.team).or_default().push(report);
+        }
+    }
+    by_team.retain(|team, _| !incomplete.contains(team));
+    let mut teams = Vec::from_iter(by_team.into_values().map(|reports| {
+        let n_series: u64 = reports.iter().flat_map(|report| &report.n_series).sum();
+        (100 * n_series / reports[0].limit.max(1), reports)
+    }));
+    teams.dyn_sort_by_key(|(percent, _)| Reverse(*percent));
+    let merged = teams.into_iter().filter_map(|(_, reports)| {
+        budget = budget.checked_sub(reports.iter().map(|report| report.groups.len()).sum())?;
+        let mut highest = BTreeMap::<u64, u64>::new();
+        for (group, n_series) in reports
+            .iter()
+            .flat_map(|report| report.groups.iter().zip(&report.n_series))
+        {
+            let known = highest.entry(*group).or_default();
+            *known = (*known).max(*n_series);
+        }
+        let (groups, n_series) = highest.into_iter().unzip();
+        Some(TeamGroups {
+            team: reports[0].team.clone(),
+            limit: reports[0].limit,
+            groups,
+            n_series,
+        })
+    });
+    merged.collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_series_of_a_team_are_those_of_the_ingesters_with_a_lease() {
+        let (mut leases, seconds) = (Leases::default(), Duration::from_secs);
+        let sum = |leases: &Leases, now| {
+            let all = leases.team_series([1, 2].map(NodeId).into_iter(), seconds(now));
+            all.map(|all| all["shop"])
+        };
+        for (node, now, n_series) in [(1, 0, 5), (2, 4, 7)] {
+            assert_eq!(sum(&leases, now), None);
+            let load = Load {
+                team_series: [("shop".to_owned(), n_series)].into(),
+                ..Load::default()
+            };
+            leases.renew(NodeId(node), seconds(now), load);
+        }
+        assert_eq!([5, 11].map(|now| sum(&leases, now)), [Some(12), Some(7)]);
+    }
+
+    #[test]
+    fn a_group_counts_once_and_the_fullest_teams_come_first() {
+        let report = |team: &str, counts: &[(u64, u64)]| {
+            let (groups, n_series) = counts.iter().copied().unzip();
+            TeamGroups {
+                team: team.to_owned(),
+                limit: 100,
+                groups,
+                n_series,
+            }
+        };
+        let (bank, shop) = (
+            report("bank", &[(1, 3)]),
+            report("shop", &[(1, 50), (2, 7)]),
+        );
+        let mut loads = Vec::from(
+            [
+                vec![bank.clone(), report("shop", &[(1, 50)])],
+                vec![report("shop", &[(1, 40), (2, 7)])],
+            ]
+            .map(|team_groups| Load {
+                team_groups,
+                ..Load::default()
+            }),
+        );
+        assert_eq!(merge(loads.iter(), 4), [shop.clone(), bank.clone()]);
+        assert_eq!(merge(loads.iter(), 3), [shop]);
+
+        let of_earlier_release = Load {
+            team_series: [("shop".to_owned(), 1)].into(),
+            ..Load::default()
+        };
+        loads.push(of_earlier_release);
+        assert_eq!(merge(loads.iter(), 4), [bank]);
+    }
+}

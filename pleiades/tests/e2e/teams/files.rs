@@ -1,0 +1,192 @@
+//! Checking a teams file, trying it, changing it and removing it.
+use std::fs;
+
+use harness::{equal, until};
+use http::Method;
+
+use super::{TEAMS, as_team, files, login, push, seen, start};
+use crate::support::{assert_prints, printed, start_all};
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_invalid_file_changes_nothing_and_a_dry_run_refuses_nothing() {
+    let dir = tempfile::tempdir().unwrap();
+    let (server, api) = start(dir.path(), TEAMS, &[]).await;
+    let ([root, shop], file) = (
+        ["root", "shop"].map(|user| login(&api, user)),
+        dir.path().join("teams.file"),
+    );
+    for (text, error) in [
+        (
+            &*TEAMS.replace("namespace: shop", "namespace: '.*'"),
+            "teams.file: line 5: \".*\": this also matches",
+        ),
+        ("", "the file grants nothing"),
+    ] {
+        fs::write(&file, text).unwrap();
+        let (status, answer) = root.send(Method::POST, "/-/reload").await.unwrap();
+        assert!(status == 500 && answer.contains(error), "{answer}");
+        assert_eq!(seen(&shop, "namespace").await, "shop");
+    }
+    let as_on_windows = format!("\u{feff}{TEAMS}").replace('\n', "\r\n");
+    fs::write(
+        &file,
+        as_on_windows.replace("namespace: shop", "namespace: web"),
+    )
+    .unwrap();
+    until("the file is reloaded", async || {
+        equal(&*seen(&shop, "namespace").await, "web")
+    })
+    .await;
+    server.stop().await.unwrap();
+
+    let (server, api) = start(dir.path(), TEAMS, &["--teams.dry-run"]).await;
+    assert_eq!(
+        seen(&as_team(&login(&api, "shop"), "bank"), "namespace").await,
+        "bank shop web"
+    );
+    assert_eq!(seen(&api, "namespace").await, "401 Unauthorized");
+    // Each write gets the labels of its team, also one that would be refused.
+    for (user, team, series) in [
+        ("root", "red", "m"),
+        ("bank", "blue", "m"),
+        ("shop", "shop", "m{namespace='web',tenant='green'}"),
+    ] {
+        assert_eq!(
+            push(&as_team(&login(&api, user), team), &[series]).await.0,
+            204
+        );
+    }
+    assert_eq!(seen(&login(&api, "root"), "tenant").await, "blue green red");
+    let log = fs::read_to_string(server.log()).unwrap();
+    for parts in [
+        ["user:shop", "GET /api/v1/query", "may not read"],
+        ["anonymous", "GET /api/v1/query", "needs a password"],
+        ["user:bank", "POST /api/v1/write", "may not write"],
+        [
+            "user:shop",
+            "POST /api/v1/write",
+            "the series of the team shop need",
+        ],
+    ] {
+        assert!(
+            log.lines().any(|line| line.contains("would be refused")
+                && parts.iter().all(|part| line.contains(part))),
+            "{parts:?}: {log}"
+        );
+    }
+    server.stop().await.unwrap();
+
+    let (_server, api) = start_all(
+        &dir.path().join("prometheus.yml"),
+        &dir.path().join("data"),
+        &[],
+    )
+    .await;
+    until("the file is gone", async || {
+        equal(
+            &*seen(&as_team(&api, "shop"), "namespace").await,
+            "bank shop web",
+        )
+    })
+    .await;
+    until("the header is reported", async || {
+        let notices = api.data("/api/v1/notifications").await?;
+        equal(
+            notices
+                .to_string()
+                .contains("X-Scope-OrgID, which is ignored"),
+            true,
+        )
+    })
+    .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_broken_configuration_does_not_keep_a_permission_alive() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_server, api) = start(dir.path(), TEAMS, &[]).await;
+    fs::write(dir.path().join("prometheus.yml"), "rule_files: [").unwrap();
+    files(
+        dir.path(),
+        &TEAMS.replace("namespace: shop", "namespace: web"),
+    );
+    until("the file is reloaded by itself", async || {
+        equal(&*seen(&login(&api, "shop"), "namespace").await, "web")
+    })
+    .await;
+    // An automatic reload would wait for the rest of this file.
+    files(dir.path(), "\nadmins: [user:root]");
+    assert_eq!(
+        login(&api, "root")
+            .send(Method::POST, "/-/reload")
+            .await
+            .unwrap()
+            .0,
+        500
+    );
+    let soon = harness::Wait::at_most(std::time::Duration::from_secs(20));
+    soon.until("the permission has ended", async || {
+        equal(&seen(&login(&api, "shop"), "namespace").await[..3], "403")
+    })
+    .await
+    .unwrap();
+}
+
+#[tokio::test]
+async fn a_check_names_errors_and_doubts() {
+    let dir = tempfile::tempdir().unwrap();
+    let ([_, web], file) = (files(dir.path(), ""), dir.path().join("checked.yml"));
+    for (kind, flag, text, code, wanted) in [
+        ("teams", "--lint-fatal", TEAMS, 0, "SUCCESS: 3 teams found"),
+        (
+            "teams",
+            "--lint-fatal",
+            "teams:\n  a: {labels: {a: shop-*}}",
+            3,
+            "WARNING: line 2: \"shop-*\"",
+        ),
+        (
+            "teams",
+            &web,
+            "admins: [user:nobody]",
+            0,
+            "is not among basic_auth_users",
+        ),
+        ("teams", &web, "\nadmins: [root]", 1, "FAILED: line 2"),
+        (
+            "retention",
+            "--lint-fatal",
+            "rules: [{match: up, keep: 9d}]",
+            0,
+            "SUCCESS: 1 rules found",
+        ),
+        (
+            "retention",
+            "--lint-fatal",
+            r#"rules: [{match: '{a=~"b.c"}', keep: 9d}]"#,
+            3,
+            "rules[0].match: \"b.c\"",
+        ),
+        (
+            "retention",
+            "--lint-fatal",
+            r#"rules: [{match: '{a="b*"}', keep: 9d}]"#,
+            3,
+            "needs =~",
+        ),
+        (
+            "retention",
+            "--lint-fatal",
+            "default: 6m",
+            1,
+            "FAILED: default",
+        ),
+    ] {
+        fs::write(&file, text).unwrap();
+        assert_prints(
+            printed(&["check", kind, flag, file.to_str().unwrap()]).await,
+            code,
+            wanted,
+        );
+    }
+}
