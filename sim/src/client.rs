@@ -122,21 +122,31 @@ impl Client<'_> {
         labels: &Labels,
         samples: &[(i64, f64)],
     ) -> Result<(StatusCode, String), String> {
-        let labels = labels.iter().map(|(name, value)| Label {
-            name: name.to_owned(),
-            value: value.to_owned(),
-        });
-        let samples = samples.iter().map(|(time, value)| Sample {
-            value: *value,
-            timestamp: EPOCH.as_millis() + time,
-        });
-        let series = TimeSeries {
-            labels: labels.collect(),
-            samples: samples.collect(),
-            ..TimeSeries::default()
+        self.push_all(&[(labels.clone(), samples.to_vec())]).await
+    }
+
+    /// Like [`Self::push`], for many series.
+    pub(crate) async fn push_all(
+        self,
+        all: &[(Labels, Samples)],
+    ) -> Result<(StatusCode, String), String> {
+        let series = |(labels, samples): &(Labels, Samples)| {
+            let labels = labels.iter().map(|(name, value)| Label {
+                name: name.to_owned(),
+                value: value.to_owned(),
+            });
+            let samples = samples.iter().map(|(time, value)| Sample {
+                value: *value,
+                timestamp: EPOCH.as_millis() + time,
+            });
+            TimeSeries {
+                labels: labels.collect(),
+                samples: samples.collect(),
+                ..TimeSeries::default()
+            }
         };
         let message = WriteRequest {
-            timeseries: vec![series],
+            timeseries: all.iter().map(series).collect(),
             metadata: Vec::new(),
         };
         let compressed = snap::raw::Encoder::new().compress_vec(&message.encode_to_vec());

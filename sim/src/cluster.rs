@@ -16,6 +16,7 @@ use crate::{
     host::{Host, N_ZONES},
     network::{Network, Partition, Scope},
     process::Process,
+    teams::Workload,
     trace::Trace,
     user::User,
 };
@@ -71,9 +72,10 @@ impl Clock for HostClock {
     }
 }
 
-/// The flags of an ingester that may change with a restart.
+/// The flags of a member, which may change with a restart.
 #[derive(Clone, Copy)]
 pub(crate) struct Flags {
+    has_teams: bool,
     zone: Option<usize>,
     pub(crate) retention: Millis,
     pub(crate) retention_bytes: Option<u64>,
@@ -92,6 +94,8 @@ pub(crate) struct Cluster {
     network: Network,
     user: User,
     fleet: Arc<Mutex<Fleet>>,
+    /// In a run with teams, it takes the place of the fleet and of the requests of the user.
+    teams: Option<Workload>,
     now: Duration,
     /// Whether the ingesters are in different zones.
     pub(crate) has_zones: bool,
@@ -100,7 +104,13 @@ pub(crate) struct Cluster {
 
 impl Cluster {
     /// Starts all hosts.
-    pub(crate) fn start(seed: u64, has_zones: bool, trace: &Trace, user: User) -> Self {
+    pub(crate) fn start(
+        seed: u64,
+        has_zones: bool,
+        trace: &Trace,
+        user: User,
+        teams: Option<Workload>,
+    ) -> Self {
         // The faults use the seed itself.
         let mut rng = Rng::with_seed(seed).fork();
         let mut cluster = Self {
@@ -109,6 +119,7 @@ impl Cluster {
             trace: trace.clone(),
             user,
             fleet: Arc::default(),
+            teams,
             now: Duration::ZERO,
             has_zones,
             machines: BTreeMap::new(),
@@ -117,7 +128,7 @@ impl Cluster {
         let ingesters = (0..N_INGESTERS).map(Host::Ingester);
         let queriers = (0..N_QUERIERS).map(Host::Querier);
         let hosts = discoverers.chain(ingesters).chain(queriers);
-        let rulers = (0..N_RULERS).map(Host::Ruler);
+        let rulers = (0..if cluster.teams.is_some() { 0 } else { N_RULERS }).map(Host::Ruler);
         for host in hosts.chain([Host::Exporter, Host::User]).chain(rulers) {
             cluster.boot(host);
         }
@@ -192,6 +203,7 @@ impl Cluster {
             clock_error: Arc::default(),
             has_power: true,
             flags: Flags {
+                has_teams: self.teams.is_some(),
                 zone: host.zone().filter(|_| self.has_zones),
                 retention: Millis::ZERO,
                 retention_bytes: None,
@@ -224,9 +236,13 @@ impl Cluster {
         let now = EPOCH + Millis::from(self.now) + machine.skew;
         let network = self.network.of(host);
         let (flags, error) = (machine.flags, Arc::clone(&machine.clock_error));
-        let main: Main = match host {
-            Host::Exporter => Box::pin(exporter::run(network, seed, Arc::clone(&self.fleet))),
-            Host::User => Box::pin(self.user.clone().run(self.network.clone(), seed)),
+        let main: Main = match (host, self.teams.clone()) {
+            (Host::Exporter, Some(workload)) => Box::pin(workload.run(network)),
+            (Host::User, Some(_)) => Box::pin(self.user.clone().administer(network)),
+            (Host::Exporter, None) => {
+                Box::pin(exporter::run(network, seed, Arc::clone(&self.fleet)))
+            }
+            (Host::User, None) => Box::pin(self.user.clone().run(self.network.clone(), seed)),
             _ => Box::pin(async move {
                 let clock = HostClock {
                     steady: TokioClock::starting_at(now),
@@ -332,7 +348,14 @@ async fn run_role(
 ) -> Result<(), String> {
     match host {
         Host::Discoverer(_) => {
-            let ended = discoverer::run(discoverer_settings(host), components, store, stop);
+            let mut settings = discoverer_settings(host);
+            if flags.has_teams {
+                (settings.config_file, settings.teams_file) = (
+                    "teams/prometheus.yml".into(),
+                    Some("teams/teams.yml".into()),
+                );
+            }
+            let ended = discoverer::run(settings, components, store, stop);
             ended.await.map_err(|error| Chain(&error).to_string())
         }
         Host::Ingester(_) => {

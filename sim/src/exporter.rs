@@ -212,7 +212,7 @@ impl Exporter {
     }
 }
 
-fn response(content_type: &'static str, body: String) -> Response<Full<Bytes>> {
+pub(crate) fn response(content_type: &'static str, body: String) -> Response<Full<Bytes>> {
     let mut response = Response::new(Full::from(body));
     let content_type = header::HeaderValue::from_static(content_type);
     let headers = response.headers_mut();

@@ -13,6 +13,7 @@
 //! a sample that it lacks, and no alert is missed, late or falsely resolved. `mutations.py` breaks each rule of the protocol to show that these checks notice it.
 //!
 //! [`run_archive`] is a second kind of run, in which an operator has accidents with an archive over several days.
+//! [`run_teams`] is a third, for the limits of series that ingesters enforce together.
 //!
 //! # Replay
 //!
@@ -41,10 +42,11 @@ mod notification;
 mod process;
 mod run;
 mod scenarios;
+mod teams;
 mod trace;
 mod user;
 
-pub use self::archive::run_archive;
+pub use self::{archive::run_archive, teams::run_teams};
 pub use check::Verdict;
 pub use run::{Outcome, run};
 pub use scenarios::{SCENARIOS, Scenario};

@@ -9,21 +9,22 @@ fn main() -> ExitCode {
     let seed = env::args().nth(1).and_then(|seed| seed.parse().ok());
     let name = env::args().nth(2);
     let scenario = SCENARIOS.iter().find(|s| Some(s.name) == name.as_deref());
-    let is_archive = name.as_deref() == Some("archive");
-    let Some(seed) = seed.filter(|_| is_archive || name.is_some() == scenario.is_some()) else {
+    let other_kind: Option<fn(u64) -> sim::Outcome> = match name.as_deref() {
+        Some("archive") => Some(sim::run_archive),
+        Some("teams") => Some(sim::run_teams),
+        _ => None,
+    };
+    let Some(seed) = seed.filter(|_| other_kind.is_some() || name.is_some() == scenario.is_some())
+    else {
         let names: Vec<_> = SCENARIOS.iter().map(|scenario| scenario.name).collect();
         println!(
-            "usage: sim SEED [SCENARIO]\nscenarios: archive {}",
+            "usage: sim SEED [SCENARIO]\nscenarios: archive teams {}",
             names.join(" ")
         );
         return ExitCode::from(2);
     };
     env::set_current_dir(env!("CARGO_MANIFEST_DIR")).expect("the checkout of this build exists");
-    let outcome = if is_archive {
-        sim::run_archive(seed)
-    } else {
-        sim::run(seed, scenario)
-    };
+    let outcome = other_kind.map_or_else(|| sim::run(seed, scenario), |run| run(seed));
     for line in &outcome.lines {
         println!("{line}");
     }

@@ -62,7 +62,7 @@ pub fn run(seed: u64, scenario: Option<&Scenario>) -> Outcome {
     let user = User::default();
     let ended = tracing::subscriber::with_default(subscriber, || {
         let mut run = Run {
-            cluster: Cluster::start(seed, has_zones, &trace, user.clone()),
+            cluster: Cluster::start(seed, has_zones, &trace, user.clone(), None),
             user: user.clone(),
             waiting: faults.clone(),
             active: Vec::new(),

@@ -114,11 +114,11 @@ impl User {
         look(&mut self.0.lock())
     }
 
-    /// Uses the cluster for ever. The process must start with the run.
-    pub(crate) async fn run(self, network: Network, seed: u64) -> Result<(), String> {
+    /// Starts the tasks that watch the cluster and carry out orders.
+    fn begin(self, network: HostNetwork) -> (Session, Channels, Tasks) {
         let session = Session {
             user: self.clone(),
-            network: network.of(Host::User),
+            network,
             started: Instant::now(),
         };
         let channels = Channels::new(Arc::new(session.network.clone()));
@@ -134,6 +134,21 @@ impl User {
         tasks.spawn_until_stopped("scale", admin::scale(session.clone(), discoverers));
         tasks.spawn_until_stopped("delete", admin::delete(session.clone()));
         tasks.spawn_until_stopped("readiness", admin::probe_readiness(session.clone()));
+        (session, channels, tasks)
+    }
+
+    /// Like [`Self::run`], without queries and pushes.
+    pub(crate) async fn administer(self, network: HostNetwork) -> Result<(), String> {
+        let (.., tasks) = self.begin(network);
+        tasks
+            .run(Duration::ZERO)
+            .await
+            .map_err(|error| runtime::Chain(&error).to_string())
+    }
+
+    /// Uses the cluster for ever. The process must start with the run.
+    pub(crate) async fn run(self, network: Network, seed: u64) -> Result<(), String> {
+        let (session, channels, mut tasks) = self.begin(network.of(Host::User));
         tasks.spawn_until_stopped("sealing", admin::probe_sealing(session.clone()));
         for series in PushedSeries::all() {
             tasks.spawn_until_stopped("push", push::run(session.clone(), series));

@@ -231,6 +231,16 @@ fn the_archive_keeps_what_its_status_has_promised() {
 }
 
 #[test]
+fn a_team_below_its_limit_loses_nothing_and_one_above_stays_within_the_margin() {
+    let plan = Plan::from_env();
+    let (failures, _) = simulate_all(
+        plan.seeds(plan.n_seeds.div_ceil(6))
+            .map(|seed| format!("{seed} teams")),
+    );
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+#[test]
 fn a_seed_always_gives_the_same_run() {
     // The calls to a paused process are cancelled, and answered later.
     let [once, again] = ["0 short-pause"; 2].map(|arguments| Run::simulate(arguments).output);
