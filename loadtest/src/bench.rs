@@ -16,6 +16,7 @@ mod history;
 mod ingest;
 mod jitter;
 mod kubernetes;
+mod logins;
 mod otlp;
 mod packs;
 mod push;
@@ -71,6 +72,8 @@ pub enum Command {
     Archive(history::archive::Args),
     /// Measure what logins and teams cost a dashboard, and what one team's flood of queries and series does to another.
     Teams(teams::Args),
+    /// Measure what many senders with passwords of their own cost beside one, and what a wrong password does to them.
+    Logins(logins::Args),
 }
 
 /// The systems to measure.
@@ -160,6 +163,7 @@ pub async fn run(command: Command) -> anyhow::Result<()> {
         Command::Packs(args) => packs::run(&args),
         Command::Archive(args) => history::archive::run(args).await,
         Command::Teams(args) => teams::run(args).await,
+        Command::Logins(args) => logins::run(args).await,
         Command::Restart(args) => restart::run(args).await,
     }
 }
