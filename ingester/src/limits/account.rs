@@ -142,13 +142,14 @@ mod tests {
         group: GroupKey,
         demands: impl Iterator<Item = Demand>,
     ) -> usize {
-        demands
-            .filter_map(|demand| {
-                account
-                    .has_room(group, demand, 100)
-                    .then(|| account.charge(group, demand))
-            })
-            .count()
+        let mut n_granted = 0;
+        for demand in demands {
+            if account.has_room(group, demand, 100) {
+                account.charge(group, demand);
+                n_granted += 1;
+            }
+        }
+        n_granted
     }
 
     fn pushed(numbers: std::ops::Range<u64>) -> impl Iterator<Item = Demand> {
