@@ -258,6 +258,73 @@ tests:
           - exp_labels: {job: pleiades, pod: ruler-0, namespace: pleiades, severity: warning}
             exp_annotations: {summary: "ruler-0 rejects the configuration of Pleiades and uses the last valid one"}
       - {alertname: PleiadesConfigReloadFailed, eval_time: 30m}
+  - name: PleiadesCustomResourceInvalid
+    input_series:
+      # The leader changes. The last valid version is then withdrawn, and both series exist for a moment.
+      - {series: 'pleiades_operator_invalid{job="pleiades", namespace="pleiades", pod="discoverer-0", kind="PrometheusRule", object_namespace="shop", name="cart", kept="true"}', values: 1x4 stale}
+      - {series: 'pleiades_operator_invalid{job="pleiades", namespace="pleiades", pod="discoverer-1", kind="PrometheusRule", object_namespace="shop", name="cart", kept="true"}', values: _x6 1x4 stale}
+      - {series: 'pleiades_operator_invalid{job="pleiades", namespace="pleiades", pod="discoverer-1", kind="PrometheusRule", object_namespace="shop", name="cart", kept="false"}', values: _x10 1x5 stale}
+      # This typo is corrected within a minute.
+      - {series: 'pleiades_operator_invalid{job="pleiades", namespace="pleiades", pod="discoverer-0", kind="Probe", object_namespace="shop", name="till", kept="true"}', values: 1 stale}
+    alert_rule_test:
+      - {alertname: PleiadesCustomResourceInvalid, eval_time: 0m}
+      - alertname: PleiadesCustomResourceInvalid
+        eval_time: 1m
+        exp_alerts: &PleiadesCustomResourceInvalid
+          - exp_labels: {kind: PrometheusRule, object_namespace: shop, name: cart, namespace: pleiades, severity: warning}
+            exp_annotations:
+              summary: "PrometheusRule shop/cart is invalid"
+              description: "Its last valid version stays in use. `kubectl -n shop describe PrometheusRule cart` and the web UI show the reason."
+              runbook_url: /runbooks/pleiadescustomresourceinvalid
+      - {alertname: PleiadesCustomResourceInvalid, eval_time: 5m, exp_alerts: *PleiadesCustomResourceInvalid}
+      - {alertname: PleiadesCustomResourceInvalid, eval_time: 6m, exp_alerts: *PleiadesCustomResourceInvalid}
+      - alertname: PleiadesCustomResourceInvalid
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: {kind: PrometheusRule, object_namespace: shop, name: cart, namespace: pleiades, severity: warning}
+            exp_annotations:
+              summary: "PrometheusRule shop/cart is invalid"
+              description: "Pleiades uses none of its targets or rules. `kubectl -n shop describe PrometheusRule cart` and the web UI show the reason."
+              runbook_url: /runbooks/pleiadescustomresourceinvalid
+      - {alertname: PleiadesCustomResourceInvalid, eval_time: 18m}
+  - name: PleiadesCustomResourcesUnreadable
+    input_series:
+      - {series: 'pleiades_operator_unreadable{job="pleiades", namespace="pleiades", pod="discoverer-0", kind="Probe", reason="not_installed"}', values: 1x6 stale}
+      - {series: 'pleiades_operator_unreadable{job="pleiades", namespace="pleiades", pod="discoverer-1", kind="Probe", reason="not_installed"}', values: _x8 1x4 stale}
+      - {series: 'pleiades_operator_unreadable{job="pleiades", namespace="pleiades", pod="discoverer-0", kind="PodMonitor", reason="forbidden"}', values: 1x6 stale}
+    alert_rule_test:
+      - {alertname: PleiadesCustomResourcesUnreadable, eval_time: 4m}
+      - alertname: PleiadesCustomResourcesUnreadable
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {kind: PodMonitor, reason: forbidden, namespace: pleiades, severity: warning}
+            exp_annotations:
+              summary: "Pleiades cannot read the custom resources of the kind PodMonitor"
+              description: "New and changed objects of this kind have no effect. Allow the discoverers' service account to list and watch the kind PodMonitor."
+              runbook_url: /runbooks/pleiadescustomresourcesunreadable
+          - &PleiadesCustomResourcesUnreadable
+            exp_labels: {kind: Probe, reason: not_installed, namespace: pleiades, severity: warning}
+            exp_annotations:
+              summary: "Pleiades cannot read the custom resources of the kind Probe"
+              description: "New and changed objects of this kind have no effect. Install the CustomResourceDefinition of Probe, or remove its selector from the Prometheus manifest."
+              runbook_url: /runbooks/pleiadescustomresourcesunreadable
+      - {alertname: PleiadesCustomResourcesUnreadable, eval_time: 10m, exp_alerts: [*PleiadesCustomResourcesUnreadable]}
+      - {alertname: PleiadesCustomResourcesUnreadable, eval_time: 15m}
+  - name: PleiadesCustomResourcesSkipped
+    input_series:
+      - {series: 'pleiades_operator_skipped{job="pleiades", namespace="pleiades", pod="discoverer-0"}', values: 2x10 0}
+      - {series: 'pleiades_operator_skipped{job="pleiades", namespace="pleiades", pod="discoverer-1"}', values: 2x10 0}
+    alert_rule_test:
+      - {alertname: PleiadesCustomResourcesSkipped, eval_time: 4m}
+      - alertname: PleiadesCustomResourcesSkipped
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {namespace: pleiades, severity: warning}
+            exp_annotations:
+              summary: "Custom resources conflict with prometheus.yml, so that Pleiades skips 2 of their jobs and rule files"
+              description: "Their targets are not scraped, and their rules are not evaluated. Search the log of a discoverer for `generated configuration skipped`."
+              runbook_url: /runbooks/pleiadescustomresourcesskipped
+      - {alertname: PleiadesCustomResourcesSkipped, eval_time: 11m}
   - name: PleiadesRuleEvaluationFailures
     input_series:
       - {series: 'prometheus_rule_evaluation_failures_total{job="pleiades", namespace="pleiades", pod="ruler-0", instance="10.0.0.2:9090"}', values: 0+1x15 15+0x9}

@@ -1,6 +1,9 @@
 # Pleiades itself. docs/guides/alerts.md describes what to do about each alert.
 #
 # The namespace tells the alerts of two clusters apart in Alertmanager.
+#
+# A label with an empty value is removed from the alert, but its annotations can still use it. The alert therefore continues when
+# that label changes. Such rules use topk or bottomk, since each alert must come from one series.
 groups:
   - name: pleiades
     # Evaluates these rules on incomplete data, too, since they report missing ingesters.
@@ -124,6 +127,41 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} rejects the configuration of Pleiades and uses the last valid one"
+      # Only the leader reports the state of custom resources, so keep_firing_for bridges an election.
+      - alert: PleiadesCustomResourceInvalid
+        expr: |
+          topk by (namespace, kind, object_namespace, name) (1,
+            max by (namespace, kind, object_namespace, name, kept) (pleiades_operator_invalid) == 1
+          )
+        for: 1m
+        keep_firing_for: 2m
+        labels: {severity: warning, kept: ""}
+        annotations:
+          summary: "{{ $labels.kind }} {{ $labels.object_namespace }}/{{ $labels.name }} is invalid"
+          description: >-
+            {{ if eq $labels.kept "true" }}Its last valid version stays in use.{{ else }}Pleiades uses none of its targets or rules.{{ end }}
+            `kubectl -n {{ $labels.object_namespace }} describe {{ $labels.kind }} {{ $labels.name }}` and the web UI show the reason.
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadescustomresourceinvalid"
+      - alert: PleiadesCustomResourcesUnreadable
+        expr: max by (namespace, kind, reason) (pleiades_operator_unreadable) == 1
+        for: 5m
+        keep_firing_for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Pleiades cannot read the custom resources of the kind {{ $labels.kind }}"
+          description: >-
+            New and changed objects of this kind have no effect.
+            {{ if eq $labels.reason "forbidden" }}Allow the discoverers' service account to list and watch the kind {{ $labels.kind }}.
+            {{- else }}Install the CustomResourceDefinition of {{ $labels.kind }}, or remove its selector from the Prometheus manifest.{{ end }}
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadescustomresourcesunreadable"
+      - alert: PleiadesCustomResourcesSkipped
+        expr: max by (namespace) (pleiades_operator_skipped) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Custom resources conflict with prometheus.yml, so that Pleiades skips {{ $value }} of their jobs and rule files"
+          description: "Their targets are not scraped, and their rules are not evaluated. Search the log of a discoverer for `generated configuration skipped`."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadescustomresourcesskipped"
       - alert: PleiadesRuleEvaluationFailures
         expr: increase(prometheus_rule_evaluation_failures_total{job="pleiades"}[5m]) > 0
         for: 5m
