@@ -4,100 +4,44 @@
 usage: scripts/test-chart.py [TEST...]
 """
 
+import contextlib
 import json
-import os
-import shlex
 import shutil
 import subprocess
 import sys
 import tempfile
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
+from helm_release import (
+    CHART,
+    FACTOR,
+    HELM,
+    HOOKS,
+    ROOT,
+    Release,
+    attempt,
+    refused,
+    run,
+)
 from kubernetes_server import running, until
 
-ROOT = Path(__file__).resolve().parent.parent
-CHART = ROOT / "deploy/chart"
-RELEASED = "9ae6fc0b"
-HELM = os.environ.get("HELM") or "helm"
-FACTOR = "pleiades.io/replication-factor"
+FIRST_RELEASE, LAST_RELEASE = "9ae6fc0b", "a5370d95"
+EXPANDABLE = "--set storageClassName=fast,nodeExporter=false"
 
 
-def attempt(command: str, text: str | None = None) -> subprocess.CompletedProcess[str]:
-    return subprocess.run(shlex.split(command), input=text, capture_output=True, text=True, timeout=120)
+@contextlib.contextmanager
+def released_chart(commit: str) -> Iterator[Path]:
+    with tempfile.TemporaryDirectory() as directory:
+        archive = subprocess.run(["git", "-C", ROOT, "archive", commit, "deploy/chart"], check=True, capture_output=True)
+        subprocess.run(["tar", "-x", "-C", directory], input=archive.stdout, check=True)
+        yield Path(directory, "deploy/chart")
 
 
-def run(command: str, text: str | None = None) -> str:
-    result = attempt(command, text)
-    assert result.returncode == 0, f"{command}\n{result.stderr}"
-    return result.stdout
-
-
-def refused(command: str, reason: str) -> bool:
-    result = attempt(command)
-    return result.returncode != 0 and reason in result.stderr
-
-
-class Release:
-    """A release in a namespace that admits only restricted pods."""
-
-    def __init__(self, namespace: str, flags: str = "", chart: Path = CHART, name: str = "metrics") -> None:
-        self.namespace, self.name = namespace, name
-        self.kubectl = f"kubectl -n {namespace}"
-        self.helm = f"{HELM} -n {namespace}"
-        self.upgrading = f"{self.helm} upgrade {name} {CHART} --timeout=2m"
-        attempt(f"kubectl create namespace {namespace}")
-        run(f"kubectl label namespace {namespace} pod-security.kubernetes.io/enforce=restricted")
-        run(f"{self.helm} install {name} {chart} {flags}")
-
-    def get(self, what: str) -> Any:
-        return json.loads(run(f"{self.kubectl} get {what} -o json"))
-
-    def scale(self) -> tuple[int, int]:
-        """Returns the number of ingesters and the declared replication factor."""
-        ingester = self.get("statefulset/ingester")
-        return ingester["spec"]["replicas"], int(ingester["metadata"]["annotations"][FACTOR])
-
-    def uids(self, what: str) -> dict[str, str]:
-        return {f"{item['kind']}/{item['metadata']['name']}": item["metadata"]["uid"] for item in self.get(what)["items"]}
-
-    def upgrade(self, flags: str = "") -> str:
-        output = run(f"{self.upgrading} {flags}")
-        assert "STATUS: deployed" in output
-        return output
-
-    def upgrade_with_job(self, flags: str) -> subprocess.CompletedProcess[str]:
-        """Upgrades, and does for the pods of the hook what a kubelet would: it runs kubectl with their arguments and permissions."""
-        args = shlex.split(f"{self.upgrading} {flags} --set upgradeJob.image.tag=own,upgradeJob.image.registry=mirror")
-        with subprocess.Popen(args, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True) as helm:
-
-            def has_ended() -> bool:
-                for pod in self.get("pods -l job-name=pleiades-upgrade --field-selector=status.phase=Pending")["items"]:
-                    spec = pod["spec"]
-                    kubectl = f"{self.kubectl} --as=system:serviceaccount:{self.namespace}:{spec['serviceAccountName']}"
-                    containers = spec.get("initContainers", []) + spec["containers"]
-                    assert {container["image"] for container in containers} == {"mirror/kubectl:own"}
-                    succeeded = all(attempt(f"{kubectl} {shlex.join(c['args'])}").returncode == 0 for c in containers)
-                    self.set_phase(f"pod/{pod['metadata']['name']}", "Succeeded" if succeeded else "Failed")
-                return helm.poll() is not None
-
-            until("the upgrade has ended", has_ended)
-            return subprocess.CompletedProcess(args, helm.returncode, *helm.communicate())
-
-    def set_phase(self, what: str, phase: str) -> None:
-        patch = json.dumps({"status": {"phase": phase}})
-        run(f"{self.kubectl} patch {what} --subresource=status --type=merge -p '{patch}'")
-
-    def rollback(self, flags: str = "") -> None:
-        run(f"{self.helm} rollback {self.name} {flags}")
-
-    def can_discover(self) -> bool:
-        return attempt(f"kubectl auth can-i list nodes --as=system:serviceaccount:{self.namespace}:pleiades-discoverer").returncode == 0
-
-    def uninstall(self) -> None:
-        run(f"{self.helm} uninstall {self.name}")
-        run(f"kubectl delete namespace {self.namespace}")
-        until("the namespaces are deleted", lambda: "Terminating" not in run("kubectl get namespaces"))
+def apply_storage_class(allows_expansion: bool = True) -> None:
+    storage_class = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "fast"}, "provisioner": "none"}
+    run("kubectl apply -f -", json.dumps(storage_class | {"allowVolumeExpansion": allows_expansion}))
 
 
 def exporters() -> dict[str, int]:
@@ -136,8 +80,10 @@ def test_scaled_by_hand() -> None:
     release.upgrade("--reuse-values --set retention=40d")
     release.rollback()
     assert release.scale() == (5, 2)
+    sets = release.uids("statefulsets")
     result = release.upgrade_with_job("--reuse-values --set ingesters=4")
     assert release.scale() == (4, 2), result
+    assert release.uids("statefulsets") == sets
     release.rollback()
     assert release.scale() == (5, 2)
     # The revision before has 4 ingesters.
@@ -154,42 +100,164 @@ def test_scaled_by_hand() -> None:
 
 
 def test_larger_storage() -> None:
-    storage_class = {"apiVersion": "storage.k8s.io/v1", "kind": "StorageClass", "metadata": {"name": "fast"}, "provisioner": "none"}
-    run("kubectl apply -f -", json.dumps(storage_class))
-    release = Release("storage", "--set storageClassName=fast,nodeExporter=false")
+    apply_storage_class(allows_expansion=False)
+    release = Release("storage", EXPANDABLE)
     until("all pods exist", lambda: len(release.uids("pods")) == 3 + 3 + 2 + 2)
-    for claim in release.uids("pvc"):
-        release.set_phase(claim, "Bound")
+    release.bind_claims(3)
     pods, sets = release.uids("pods"), release.uids("statefulsets")
-
-    def sizes() -> list[str]:
-        return [claim["spec"]["resources"]["requests"]["storage"] for claim in release.get("pvc")["items"]]
-
-    larger = "--reuse-values --set storage=1024Gi,discoverer.persistentVolume.size=2Gi"
-    assert release.upgrade_with_job(larger).returncode != 0, "the class does not allow expansion"
+    larger = "--reuse-values --set storage=1024Gi,discoverer.persistentVolume.size=2Gi,upgradeJob.image.tag=own,upgradeJob.image.registry=mirror"
+    result = release.upgrade_with_job(larger)
+    assert result.returncode != 0 and "must support resize" in result.stderr, result
     assert release.uids("statefulsets") == sets
-    run("kubectl apply -f -", json.dumps(storage_class | {"allowVolumeExpansion": True}))
+    job = release.get("job/pleiades-upgrade")["spec"]["template"]["spec"]
+    assert {container["image"] for container in job["initContainers"] + job["containers"]} == {"mirror/kubectl:own"}
+    apply_storage_class()
     result = release.upgrade_with_job(larger)
     assert result.returncode == 0, result
-    assert sizes() == ["2Gi"] * 3 + ["1Ti"] * 3
+    assert release.sizes() == ["2Gi"] * 3 + ["1Ti"] * 3
     until("the pods are adopted", lambda: all(pod["metadata"].get("ownerReferences") for pod in release.get("pods")["items"]))
     assert pods.items() <= release.uids("pods").items()
     until("no pod needs a restart", lambda: release.get("statefulset/ingester")["status"].get("updatedReplicas") == 3)
     release.upgrade("--reuse-values --set ingesters=4")
-    until("the new ingester has a large volume", lambda: sizes() == ["2Gi"] * 3 + ["1Ti"] * 4)
+    until("the new ingester has a large volume", lambda: release.sizes() == ["2Gi"] * 3 + ["1Ti"] * 4)
     assert refused(f"{release.upgrading} --reuse-values --set storage=900Gi", "cannot shrink")
-    run(f"{release.kubectl} delete statefulset ingester discoverer --cascade=orphan")
-    release.rollback("1")
+
+    # A rollback cannot restore smaller volumes. An upgrade to the old values restores the rest.
+    assert refused(f"{release.helm} rollback {release.name} 1", "updates to statefulset spec")
+    assert release.scale() == (4, 2)
+    assert refused(f"{release.upgrading} --reset-then-reuse-values", "after a failed upgrade or a rollback")
+    values = run(f"{release.helm} get values {release.name} --revision 1 --output yaml")
+    run(f"{release.upgrading} --values - --set storage=1Ti,discoverer.persistentVolume.size=2Gi", values)
     assert release.scale() == (3, 2)
 
 
-def test_upgrade_of_the_released_chart() -> None:
-    with tempfile.TemporaryDirectory() as directory:
-        archive = subprocess.run(["git", "-C", ROOT, "archive", RELEASED, "deploy/chart"], check=True, capture_output=True)
-        subprocess.run(["tar", "-x", "-C", directory], input=archive.stdout, check=True)
+def test_refused_upgrades() -> None:
+    apply_storage_class()
+    for namespace, flags in [("fixed", "--set ingesters=5"), ("autoscaled", "--set autoscaling.enabled=true")]:
+        release = Release(namespace, f"{EXPANDABLE} {flags} --set ingester.podLabels.old=label")
+        run(f"{release.kubectl} scale statefulset ingester --replicas=5")
+        release.bind_claims(5)
+        check_refused_upgrades(release)
+
+
+def check_refused_upgrades(release: Release) -> None:
+    members = "-l 'app.kubernetes.io/component in (discoverer, ingester)'"
+
+    def specs() -> list[Any]:
+        return [(item["spec"]["replicas"], item["spec"]["template"]) for item in release.get(f"statefulsets {members}")["items"]]
+
+    before, sets, pods = specs(), release.uids("statefulsets"), release.uids(f"pods {members}")
+    larger = "--reset-then-reuse-values --set storage=470Gi --set discoverer.persistentVolume.size=2Gi"
+    for flags, reason in [
+        ("--set memory=1792Mi", "memoryLimit is only 1536Mi"),
+        # The API server refuses the StatefulSet of one role, and would accept the other.
+        ("--set 'ingester.podLabels.team=a b'", '"ingester-new" is invalid'),
+        ("--set 'discoverer.labels.team=a b'", '"discoverer-new" is invalid'),
+        # It refuses only the pods.
+        ("--set ingester.containerSecurityContext.allowPrivilegeEscalation=true", "violates PodSecurity"),
+        ("--set ingester.priorityClassName=missing", "no PriorityClass with name missing"),
+    ]:
+        result = release.upgrade_with_job(f"{larger} {flags}")
+        assert (release.uids("statefulsets"), specs()) == (sets, before), result
+        assert release.sizes() == ["1Gi"] * 3 + ["50Gi"] * 5, result
+        assert result.returncode != 0 and reason in result.stderr, result
+
+    # It refuses another object, which Helm creates after the hook and before it updates the StatefulSets.
+    larger += " --set memory=1792Mi --set memoryLimit=7Gi"
+    result = release.upgrade_with_job(f"{larger} --set service.type=NodePort,service.nodePort=80")
+    assert result.returncode != 0 and "not in the valid range" in result.stderr, result
+    assert specs() == before
+    until("the pods are adopted", lambda: all(pod["metadata"].get("ownerReferences") for pod in release.get(f"pods {members}")["items"]))
+    assert release.uids(f"pods {members}") == pods
+
+    result = release.upgrade_with_job(f"{larger} --set ingester.podLabels.old=null")
+    assert result.returncode == 0, result
+    assert release.scale() == (5, 2)
+    assert release.sizes() == ["2Gi"] * 3 + ["470Gi"] * 5
+    pod = release.get("statefulset/ingester")["spec"]["template"]
+    assert pod["spec"]["containers"][0]["resources"]["requests"]["memory"] == "1792Mi"
+    assert "old" not in pod["metadata"]["labels"], "Helm still owns its fields"
+
+
+def test_no_running_ingester_is_scaled_away() -> None:
+    apply_storage_class()
+    release = Release("autoscaled", f"{EXPANDABLE} --set autoscaling.enabled=true")
+
+    def scale(ingesters: int) -> None:
+        run(f"{release.kubectl} scale statefulset ingester --replicas={ingesters}")
+        release.bind_claims(ingesters)
+
+    def orphan() -> None:
+        run(f"{release.kubectl} delete statefulset ingester --cascade=orphan")
+
+    scale(4)
+    result = release.upgrade_with_job("--reuse-values --set storage=60Gi", before_pod=lambda: scale(5))
+    assert result.returncode != 0 and "pods/ingester-4" in result.stderr, result
+    assert release.scale() == (5, 2)
+    pods = release.uids("pods -l app.kubernetes.io/component=ingester")
+    # The Job finds this state if its first pod is killed between the deletion and the creation.
+    result = release.upgrade_with_job("--reuse-values --set storage=60Gi", before_pod=orphan)
+    assert (result.returncode, release.scale()) == (0, (5, 2)), result
+    for flags in ["", "--set autoscaling.enabled=false"]:
+        until("the pods are adopted", lambda: release.get("statefulset/ingester")["status"].get("replicas") == 5)
+        orphan()
+        release.upgrade(f"--reuse-values {flags}")
+        assert release.scale() == (5, 2)
+    assert release.uids("pods -l app.kubernetes.io/component=ingester") == pods
+
+
+def test_helm_test() -> None:
+    release = Release("tested", "--set nodeExporter=false,alertmanager=false")
+    until("all pods exist", lambda: len(release.uids("pods")) == 3 + 3 + 2)
+    ready = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
+    for pod in release.uids("pods"):
+        release.set_status(pod, ready)
+    # No controller of Deployments runs.
+    release.set_status("deployment/querier", {"observedGeneration": 1} | dict.fromkeys(["replicas", "updatedReplicas", "readyReplicas", "availableReplicas"], 2))
+
+    def test() -> subprocess.CompletedProcess[str]:
+        result = release.with_kubelet(f"{release.helm} test {release.name}")
+        assert not release.uids(f"pods -l '{HOOKS}'"), result
+        return result
+
+    result = test()
+    assert result.returncode == 0, result
+    run(f"{release.kubectl} delete pod ingester-1")
+    until("the ingester is missed", lambda: release.get("statefulset/ingester")["status"].get("readyReplicas") == 2)
+    result = test()
+    assert result.returncode != 0 and "Waiting for 1 pods to be ready" in result.stderr, result
+    release.set_status("pod/ingester-1", ready)
+    run(f"{release.kubectl} delete statefulset ingester --cascade=orphan")
+    result = test()
+    assert result.returncode != 0 and '"ingester" not found' in result.stderr, result
+
+
+def test_upgrade_of_the_last_release() -> None:
+    apply_storage_class()
+    with released_chart(LAST_RELEASE) as chart:
+        for namespace, flags in [("reused", "--reuse-values"), ("reset", "--reset-then-reuse-values")]:
+            release = Release(namespace, f"{EXPANDABLE} --set teams.enabled=true", chart)
+            release.bind_claims(3)
+            kept = release.uids("statefulsets,deployments,services,pvc")
+            release.upgrade(flags)
+            assert release.uids("statefulsets,deployments,services,pvc") == kept
+            release.rollback()
+            assert release.uids("statefulsets,deployments,services,pvc") == kept
+            run(f"{release.kubectl} scale statefulset ingester --replicas=5")
+            release.bind_claims(5)
+            result = release.upgrade_with_job(f"{flags} --set storage=60Gi")
+            assert (result.returncode, release.scale()) == (0, (5, 2)), result
+        # That chart accepted a second release that collides.
+        neighbor = Release("reset", "--set fullnameOverride=neighbor,nodeExporter=false", chart, "neighbor")
+        for either in [neighbor, release]:
+            assert "belongs to another Pleiades" in either.upgrade("--reuse-values")
+
+
+def test_upgrade_of_the_first_release() -> None:
+    with released_chart(FIRST_RELEASE) as chart:
         values = "--set ingesters=4,replicationFactor=3,storage=70Gi,grafana=false,image=own:0.1.0"
         for namespace, flags in [("pleiades", ""), ("monitoring", "--reuse-values")]:
-            release = Release(namespace, values, Path(directory, "deploy/chart"))
+            release = Release(namespace, values, chart)
             kept = release.uids("statefulsets,deployments,services")
             run(f"{release.kubectl} scale statefulset ingester --replicas=5")
             assert "0.1.0 does not follow replicationFactor" in release.upgrade(flags)
@@ -214,14 +282,28 @@ def test_upgrade_of_the_released_chart() -> None:
 
 def test_releases_side_by_side() -> None:
     first, second = Release("pleiades", "--set operator.enabled=true"), Release("second", "--set operator.enabled=true,replicationFactor=3")
-    third = Release("second", "--set fullnameOverride=third", name="third")
-    assert len(set(exporters().values())) == 3
+    third = Release("shared", "--set fullnameOverride=third", name="third")
+    Release("shared", "--set fullnameOverride=fourth", name="fourth")
+    assert len(set(exporters().values())) == 4
     until("the policy refuses", lambda: refused(f"{second.kubectl} scale statefulset ingester --replicas=2 --dry-run=server", "at least 3"))
     run(f"{first.kubectl} scale statefulset ingester --replicas=2")
     run(f"{third.kubectl} scale statefulset third-ingester --replicas=2")
     first.uninstall()
     assert second.can_discover()
     second.upgrade()
+
+
+def test_colliding_releases() -> None:
+    advice = "install this release in another namespace"
+    plain, named = Release("plain"), Release("named", "--set fullnameOverride=a")
+    assert refused(f"{plain.helm} install b {CHART} --set fullnameOverride=b", advice)
+    assert refused(f"{named.helm} install b {CHART}", advice)
+    other = Release("named", "--set fullnameOverride=b", name="b")
+    assert refused(f"{other.upgrading} --set fullnameOverride=", advice)
+    run(f"kubectl apply -k {ROOT}/deploy/overlays/default")
+    assert refused(f"{HELM} -n pleiades install b {CHART} --set fullnameOverride=b", advice)
+    for helm in [plain.helm, f"{HELM} -n pleiades"]:
+        assert refused(f"{helm} install b {CHART}", "cannot be imported into the current release")
 
 
 def test_teams() -> None:
@@ -234,7 +316,8 @@ def test_teams() -> None:
         return json.loads(result.stdout)["status"] if result.returncode == 0 else None
 
     assert review("pleiades-querier", "authentication", "TokenReview", {"token": "none"}) is None
-    assert "create token pleiades-admin" in release.upgrade("--reuse-values --set teams.enabled=true")
+    assert refused(f"{release.upgrading} --reuse-values --set teams.enabled=true", "set grafana.admin.existingSecret")
+    assert "create token pleiades-admin" in release.upgrade("--reuse-values --set teams.enabled=true,grafana.admin.existingSecret=a")
     querier = release.get("deployment/querier")["spec"]["template"]["spec"]
     assert querier["automountServiceAccountToken"]
     account, token = querier["serviceAccountName"], run(f"{release.kubectl} create token pleiades-admin").strip()
@@ -257,6 +340,22 @@ def test_teams() -> None:
     until("the import is admitted", lambda: release.uids("pods -l app.kubernetes.io/name=pleiades-import"))
     release.rollback("1")
     until("queriers may not review tokens", lambda: review(account, "authentication", "TokenReview", {"token": token}) is None)
+
+
+def test_add_ons() -> None:
+    release = Release("add-ons", "--set nodeExporter=false")
+    volume = "--reuse-values --set alertmanager.persistentVolume.enabled=true"
+    assert refused(f"{release.upgrading} {volume}", "--cascade=orphan")
+    run(f"{release.kubectl} delete statefulset alertmanager --cascade=orphan")
+    release.upgrade(volume)
+    release.upgrade("--reuse-values")
+    run("kubectl create namespace stack")
+    run("kubectl -n stack create configmap sources '--from-literal=a.yaml=datasources: [{isDefault: true}]'")
+    run("kubectl -n stack label configmap sources grafana_datasource=1")
+    default = "--reuse-values --set grafana.enabled=false,dashboards.namespace=stack,dashboards.defaultDatasource.name=Prometheus"
+    assert refused(f"{release.upgrading} {default}", "second default data source")
+    run("kubectl -n stack delete configmap sources")
+    release.upgrade(default)
 
 
 def test_many_clusters() -> None:

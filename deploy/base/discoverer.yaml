@@ -119,6 +119,7 @@ spec:
               path: /-/healthy
               port: http
             periodSeconds: 2
+            timeoutSeconds: 10
             failureThreshold: 150
           readinessProbe:
             httpGet:
@@ -128,12 +129,14 @@ spec:
             # reach this one. Before Kubernetes 1.34, minReadySeconds has no effect on pods that are managed in parallel.
             initialDelaySeconds: 30
             periodSeconds: 5
+            timeoutSeconds: 5
           livenessProbe:
             httpGet:
               path: /-/healthy
               port: http
             periodSeconds: 10
-            failureThreshold: 6
+            timeoutSeconds: 10
+            failureThreshold: 18
           # `pleiades size --series 400000` prints these figures, and those for other clusters.
           resources:
             requests:

@@ -106,6 +106,11 @@ spec:
               value: $(PLEIADES_ID).ingester.$(NAMESPACE):9090
             - name: PLEIADES_GRPC_ADVERTISE_ADDRESS
               value: $(PLEIADES_ID).ingester.$(NAMESPACE):9095
+            # Other members reach a new pod before its name resolves.
+            - name: PLEIADES_GRPC_ADVERTISE_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
             # Empty before Kubernetes 1.35. The leading discoverer then reads the zone from the node.
             - name: PLEIADES_ZONE
               valueFrom:
@@ -129,6 +134,7 @@ spec:
               path: /-/healthy
               port: http
             periodSeconds: 2
+            timeoutSeconds: 10
             failureThreshold: 150
           readinessProbe:
             httpGet:
@@ -138,12 +144,15 @@ spec:
             # reach this one. Before Kubernetes 1.34, minReadySeconds has no effect on pods that are managed in parallel.
             initialDelaySeconds: 30
             periodSeconds: 5
+            timeoutSeconds: 5
+          # A restart adds load to a node that is short of CPU, so only three minutes without an answer cause one.
           livenessProbe:
             httpGet:
               path: /-/healthy
               port: http
             periodSeconds: 10
-            failureThreshold: 6
+            timeoutSeconds: 10
+            failureThreshold: 18
           # `pleiades size --series 400000` prints these figures, and those for other clusters.
           resources:
             requests:

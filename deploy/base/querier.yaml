@@ -117,18 +117,21 @@ spec:
               path: /-/healthy
               port: http
             periodSeconds: 2
+            timeoutSeconds: 10
             failureThreshold: 150
           readinessProbe:
             httpGet:
               path: /-/ready
               port: http
             periodSeconds: 5
+            timeoutSeconds: 5
           livenessProbe:
             httpGet:
               path: /-/healthy
               port: http
             periodSeconds: 10
-            failureThreshold: 6
+            timeoutSeconds: 10
+            failureThreshold: 18
           # `pleiades size --series 400000` prints these figures, and those for other clusters.
           resources:
             requests:

@@ -90,6 +90,11 @@ spec:
               value: $(PLEIADES_ID).ruler.$(NAMESPACE):9090
             - name: PLEIADES_GRPC_ADVERTISE_ADDRESS
               value: $(PLEIADES_ID).ruler.$(NAMESPACE):9095
+            # Other members reach a new pod before its name resolves.
+            - name: PLEIADES_GRPC_ADVERTISE_IP
+              valueFrom:
+                fieldRef:
+                  fieldPath: status.podIP
             - name: PLEIADES_DISCOVERERS
               value: discoverer-0.discoverer:9095,discoverer-1.discoverer:9095,discoverer-2.discoverer:9095
             # For a start while all discoverers are down.
@@ -113,18 +118,21 @@ spec:
               path: /-/healthy
               port: http
             periodSeconds: 2
+            timeoutSeconds: 10
             failureThreshold: 150
           readinessProbe:
             httpGet:
               path: /-/ready
               port: http
             periodSeconds: 5
+            timeoutSeconds: 5
           livenessProbe:
             httpGet:
               path: /-/healthy
               port: http
             periodSeconds: 10
-            failureThreshold: 6
+            timeoutSeconds: 10
+            failureThreshold: 18
           # `pleiades size --series 400000` prints these figures, and those for other clusters.
           resources:
             requests:

@@ -7,7 +7,10 @@
 {{- define "pleiades.ingesters.replicas" }}
 {{- $declared := include "pleiades.ingesters.declared" . }}
 {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Prefix "ingester") }}
-{{- if and $live (has $declared (list "" (dig "metadata" "annotations" "pleiades.io/ingesters" "" $live))) }}
+{{- $orphans := include "pleiades.member.orphans" (list . "ingester") | int }}
+{{- if $orphans }}
+  {{- max $orphans ($declared | default 0) .Values.replicationFactor }}
+{{- else if and $live (has $declared (list "" (dig "metadata" "annotations" "pleiades.io/ingesters" "" $live))) }}
   {{- /* The same upgrade may raise the replication factor. */}}
   {{- max $live.spec.replicas .Values.replicationFactor }}
 {{- else }}
@@ -15,19 +18,24 @@
 {{- end }}
 {{- end }}
 
-{{/* Not empty if this upgrade changes `replicas`, and server-side apply would refuse that because another client has set the field. */}}
-{{- define "pleiades.ingesters.conflicts" }}
+{{/*
+The `managedFields` of the live StatefulSet in which no other client owns `replicas`, as JSON.
+The result is empty unless this upgrade changes `replicas`, and server-side apply would refuse that.
+*/}}
+{{- define "pleiades.ingesters.managedFields" }}
 {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Prefix "ingester") }}
 {{- if and $live (ne (toString $live.spec.replicas) (include "pleiades.ingesters.replicas" .)) }}
   {{- $isApplied := false }}
   {{- $isTaken := false }}
   {{- range $live.metadata.managedFields }}
+    {{- $spec := dig "fieldsV1" "f:spec" dict . }}
     {{- if eq .operation "Apply" }}
       {{- $isApplied = true }}
-    {{- else if hasKey (dig "fieldsV1" "f:spec" dict .) "f:replicas" }}
+    {{- else if hasKey $spec "f:replicas" }}
       {{- $isTaken = true }}
+      {{- $_ := unset $spec "f:replicas" }}
     {{- end }}
   {{- end }}
-  {{- if and $isApplied $isTaken }}true{{ end }}
+  {{- if and $isApplied $isTaken }}{{ toJson $live.metadata.managedFields }}{{ end }}
 {{- end }}
 {{- end }}

@@ -42,3 +42,22 @@ Every template begins with this. It completes .Values, and adds:
   {{- $_ = set . "Selectors" $selectors }}
 {{- end }}
 {{- end }}
+
+{{/*
+The name of a StatefulSet of another Pleiades in the namespace, unless the selectors of both installations have the label `instance`.
+Selectors are immutable, so an installation without that label cannot get it. Helm itself refuses objects with the names of ours.
+*/}}
+{{- define "pleiades.neighbor" }}
+{{- $neighbor := "" }}
+{{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+  {{- $labels := .spec.template.metadata.labels }}
+  {{- $role := get $labels "app.kubernetes.io/component" }}
+  {{- $isMember := and (eq (get $labels "app.kubernetes.io/part-of") "pleiades") (has $role (list "discoverer" "ingester" "ruler")) }}
+  {{- $isOurs := or (eq .metadata.name (print $.Prefix $role)) (eq (dig "annotations" "meta.helm.sh/release-name" "" .metadata) $.Release.Name) }}
+  {{- $isApart := and $.Prefix (dig "matchLabels" "app.kubernetes.io/instance" "" .spec.selector) }}
+  {{- if and $isMember (not $isOurs) (not $isApart) }}
+    {{- $neighbor = $neighbor | default .metadata.name }}
+  {{- end }}
+{{- end }}
+{{- $neighbor }}
+{{- end }}

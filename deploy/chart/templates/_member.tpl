@@ -69,14 +69,17 @@ spec:
       startupProbe:
         httpGet: {path: /-/healthy, port: http{{ $scheme }}}
         periodSeconds: 2
+        timeoutSeconds: 10
         failureThreshold: 150
       readinessProbe:
         httpGet: {path: /-/ready, port: http{{ $scheme }}}
         periodSeconds: 5
+        timeoutSeconds: 5
       livenessProbe:
         httpGet: {path: /-/healthy, port: http{{ $scheme }}}
         periodSeconds: 10
-        failureThreshold: 6
+        timeoutSeconds: 10
+        failureThreshold: 18
       volumeMounts:
         - {name: tls, mountPath: /etc/pleiades-tls}
         {{- if include "pleiades.web.isSet" $root }}
@@ -108,6 +111,21 @@ spec:
 - {name: PLEIADES_CLUSTER_TLS_CERT_FILE, value: /etc/pleiades-tls/tls.crt}
 - {name: PLEIADES_CLUSTER_TLS_KEY_FILE, value: /etc/pleiades-tls/tls.key}
 - {name: PLEIADES_CLUSTER_TLS_CA_FILE, value: /etc/pleiades-tls/ca.crt}
+{{- end }}
+
+{{/* The fewest replicas that keep the pods of a role whose StatefulSet is absent. It is 0 if the StatefulSet exists. */}}
+{{- define "pleiades.member.orphans" }}
+{{- $root := first . }}
+{{- $name := print $root.Prefix (last .) }}
+{{- $replicas := 0 }}
+{{- if not (lookup "apps/v1" "StatefulSet" $root.Release.Namespace $name) }}
+  {{- range (lookup "v1" "Pod" $root.Release.Namespace "").items }}
+    {{- if and (regexMatch (printf "^%s-[0-9]+$" $name) .metadata.name) (not .metadata.deletionTimestamp) }}
+      {{- $replicas = max $replicas (regexFind "[0-9]+$" .metadata.name | add1) }}
+    {{- end }}
+  {{- end }}
+{{- end }}
+{{- $replicas }}
 {{- end }}
 
 {{/* The gRPC addresses of the first pods of a role. A third argument is their number. */}}

@@ -56,6 +56,7 @@ The values for all pods apply to that pod, and then those of the workload.
 {{- end }}
 {{- include "pleiades.removeNulls" $pod }}
 {{- include "pleiades.removeNulls" $container }}
+{{- include "pleiades.resources.check" (list $root $key $spec) }}
 {{- toYaml $pod }}
 {{- end }}
 

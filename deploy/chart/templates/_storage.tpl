@@ -11,14 +11,6 @@ resources:
     storage: {{ $own.size | default $values.storage | toJson }}
 {{- end }}
 
-{{/* The bytes of a quantity, such as 50Gi. */}}
-{{- define "pleiades.bytes" }}
-{{- $text := include "pleiades.text" . }}
-{{- $unit := regexFind "[A-Za-z]*$" $text }}
-{{- $units := dict "m" 1e-3 "" 1 "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "Ki" 0x400 "Mi" 0x100000 "Gi" 0x40000000 "Ti" 0x10000000000 "Pi" 0x4000000000000 }}
-{{- mulf (trimSuffix $unit $text) (get $units $unit) | int64 }}
-{{- end }}
-
 {{/*
 What must happen before Helm can apply the StatefulSet of a role, as JSON. `replace` is true if its template for claims changes, which is immutable.
 `claims` are those that must grow to `size`. Takes the root context and the role.
@@ -31,16 +23,16 @@ What must happen before Helm can apply the StatefulSet of a role, as JSON. `repl
   {{- $old := (first .spec.volumeClaimTemplates).spec }}
   {{- $new := include "pleiades.claim" $ | fromYaml }}
   {{- $size := $new.resources.requests.storage }}
-  {{- $oldBytes := include "pleiades.bytes" $old.resources.requests.storage | int64 }}
-  {{- $newBytes := include "pleiades.bytes" $size | int64 }}
+  {{- $field := ternary "storage or ingester.persistentVolume.size" (print (last $) ".persistentVolume.size") (eq (last $) "ingester") }}
+  {{- $oldBytes := include "pleiades.quantity" (list $name $old.resources.requests.storage) | float64 }}
+  {{- $newBytes := include "pleiades.quantity" (list $field $size) | float64 }}
   {{- if lt $newBytes $oldBytes }}
-    {{- $field := ternary "storage or ingester.persistentVolume.size" "discoverer.persistentVolume.size" (eq (last $) "ingester") }}
-    {{- fail (printf "the volumes of %s cannot shrink to %v: set %s to at least %s" $name $size $field $old.resources.requests.storage) }}
+    {{- fail (printf "the volumes of %s cannot shrink to %v: set %s to at least %s. Volumes also keep their size after a failed upgrade or a rollback" $name $size $field $old.resources.requests.storage) }}
   {{- end }}
   {{- $claims := list }}
   {{- if gt $newBytes $oldBytes }}
     {{- range (lookup "v1" "PersistentVolumeClaim" $root.Release.Namespace "").items }}
-      {{- if and (regexMatch (printf "^data-%s-[0-9]+$" $name) .metadata.name) (lt (include "pleiades.bytes" .spec.resources.requests.storage | int64) $newBytes) }}
+      {{- if and (regexMatch (printf "^data-%s-[0-9]+$" $name) .metadata.name) (lt (include "pleiades.quantity" (list .metadata.name .spec.resources.requests.storage) | float64) $newBytes) }}
         {{- $claims = append $claims .metadata.name }}
       {{- end }}
     {{- end }}

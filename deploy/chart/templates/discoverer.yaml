@@ -1,16 +1,19 @@
 {{- include "pleiades.init" . }}
-{{- $name := print .Prefix "discoverer" }}
 {{ include "pleiades.member.service" (list . "discoverer") }}
 ---
 {{ include "pleiades.disruptionBudget" (list . "discoverer") }}
 ---
 {{ include "pleiades.serviceAccount" (list . "discoverer") }}
 ---
+{{ include "pleiades.discoverer.statefulSet" . }}
+
+{{- define "pleiades.discoverer.statefulSet" }}
+{{- $name := print .Prefix "discoverer" -}}
 apiVersion: apps/v1
 kind: StatefulSet
 {{ include "pleiades.workloadMetadata" (list . $name "discoverer") }}
 spec:
-  replicas: {{ .Values.discoverer.replicas }}
+  replicas: {{ max .Values.discoverer.replicas (include "pleiades.member.orphans" (list . "discoverer")) }}
   serviceName: {{ $name }}
   podManagementPolicy: Parallel
   selector:
@@ -22,6 +25,7 @@ spec:
         name: data
       spec:
         {{- include "pleiades.claim" (list . "discoverer") | nindent 8 }}
+{{- end }}
 
 {{- define "pleiades.discoverer.pod" }}
 {{- $name := print .Prefix "discoverer" }}

@@ -1,15 +1,18 @@
 {{- include "pleiades.init" . }}
-{{- $name := print .Prefix "ingester" }}
-{{- $annotations := dict "pleiades.io/replication-factor" (toString .Values.replicationFactor) }}
-{{- with include "pleiades.ingesters.declared" . }}
-  {{- $_ := set $annotations "pleiades.io/ingesters" . }}
-{{- end }}
 {{ include "pleiades.member.service" (list . "ingester") }}
 ---
 {{ include "pleiades.disruptionBudget" (list . "ingester") }}
 ---
 {{ include "pleiades.serviceAccount" (list . "ingester") }}
 ---
+{{ include "pleiades.ingester.statefulSet" . }}
+
+{{- define "pleiades.ingester.statefulSet" }}
+{{- $name := print .Prefix "ingester" }}
+{{- $annotations := dict "pleiades.io/replication-factor" (toString .Values.replicationFactor) }}
+{{- with include "pleiades.ingesters.declared" . }}
+  {{- $_ := set $annotations "pleiades.io/ingesters" . }}
+{{- end -}}
 apiVersion: apps/v1
 kind: StatefulSet
 {{ include "pleiades.workloadMetadata" (list . $name "ingester" (dict "annotations" $annotations)) }}
@@ -31,6 +34,7 @@ spec:
         name: data
       spec:
         {{- include "pleiades.claim" (list . "ingester") | nindent 8 }}
+{{- end }}
 
 {{- define "pleiades.ingester.pod" }}
 {{- $archive := .Values.archive }}
@@ -75,6 +79,8 @@ container:
       value: $(PLEIADES_ID).{{ .Prefix }}ingester.$(NAMESPACE):9090
     - name: PLEIADES_GRPC_ADVERTISE_ADDRESS
       value: $(PLEIADES_ID).{{ .Prefix }}ingester.$(NAMESPACE):9095
+    - name: PLEIADES_GRPC_ADVERTISE_IP
+      valueFrom: {fieldRef: {fieldPath: status.podIP}}
     - name: PLEIADES_ZONE
       valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}
     - name: PLEIADES_DISCOVERERS

@@ -31,6 +31,8 @@ container:
       value: $(PLEIADES_ID).{{ .Prefix }}ruler.$(NAMESPACE):9090
     - name: PLEIADES_GRPC_ADVERTISE_ADDRESS
       value: $(PLEIADES_ID).{{ .Prefix }}ruler.$(NAMESPACE):9095
+    - name: PLEIADES_GRPC_ADVERTISE_IP
+      valueFrom: {fieldRef: {fieldPath: status.podIP}}
     - name: PLEIADES_DISCOVERERS
       value: {{ include "pleiades.member.addresses" (list . "discoverer" 3) }}
     - name: PLEIADES_INGESTERS

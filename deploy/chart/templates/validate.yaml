@@ -13,6 +13,15 @@
 {{- if lt $least (int $values.replicationFactor) }}
   {{- fail (printf "%s is %d, but each of the %d copies of a sample needs an ingester: raise it, or lower replicationFactor" $field $least (int $values.replicationFactor)) }}
 {{- end }}
+{{- if not (regexMatch "^(0|([0-9]+(ms|[smhdwy]))+)$" (include "pleiades.text" $values.retention)) }}
+  {{- fail (printf "retention is %s, but needs a whole number with one of the units y, w, d, h, m and s, such as 30d" (toJson $values.retention)) }}
+{{- end }}
+{{- /* A release that already runs beside the other one must still be able to upgrade. */}}
+{{- if not (lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Prefix "ruler")) }}
+  {{- with include "pleiades.neighbor" . }}
+    {{- fail (printf "the namespace %s has another Pleiades, with the StatefulSet %s, and the Services of one would select the pods of the other: install this release in another namespace. Releases can share a namespace only if each was installed with a fullnameOverride" $.Release.Namespace .) }}
+  {{- end }}
+{{- end }}
 {{- if and $values.grafana.enabled (not $values.dashboards.enabled) }}
   {{- fail "dashboards.enabled is false, but Grafana gets its data source with the dashboards: enable them, or set grafana.enabled=false" }}
 {{- end }}

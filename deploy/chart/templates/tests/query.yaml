@@ -1,38 +1,5 @@
 {{- include "pleiades.init" . }}
-{{- $name := print .Fullname "-test" }}
-{{- $hook := dict "helm.sh/hook" "test" "helm.sh/hook-delete-policy" "before-hook-creation" }}
-{{- if include "pleiades.teams.acceptsTokens" . }}
-# The test reads the namespace of the release, as a team would.
-apiVersion: v1
-kind: ServiceAccount
-{{ include "pleiades.metadata" (list . $name) }}
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: Role
-{{ include "pleiades.metadata" (list . $name) }}
-rules:
-  - apiGroups: [metrics.k8s.io]
-    resources: [pods]
-    verbs: [get]
----
-apiVersion: rbac.authorization.k8s.io/v1
-kind: RoleBinding
-{{ include "pleiades.metadata" (list . $name) }}
-roleRef:
-  apiGroup: rbac.authorization.k8s.io
-  kind: Role
-  name: {{ $name }}
-subjects:
-  - kind: ServiceAccount
-    name: {{ $name }}
-    namespace: {{ quote .Release.Namespace }}
----
-{{- end }}
-apiVersion: v1
-kind: Pod
-{{- $pod := include "pleiades.client.pod" (list . "test" (include "pleiades.test.pod" .)) | fromYaml }}
-{{ include "pleiades.metadata" (list . $name (merge (dict "annotations" $hook) $pod.metadata)) }}
-{{ toYaml (pick $pod "spec") }}
+{{ include "pleiades.test.hook" (list . "test" (include "pleiades.client.pod" (list . "test" (include "pleiades.test.pod" .)))) }}
 
 {{- define "pleiades.test.pod" }}
 {{- $flags := "" }}

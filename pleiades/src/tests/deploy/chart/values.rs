@@ -4,7 +4,7 @@ use std::fs;
 use serde_json::{Value, json};
 
 use super::{leaves, parse, render, template, with};
-use crate::tests::deploy::{container, deploy_dir, named};
+use crate::tests::deploy::{all_workloads, container, deploy_dir, named};
 
 #[test]
 fn every_value_changes_what_is_rendered() {
@@ -21,8 +21,18 @@ fn every_value_changes_what_is_rendered() {
             "service": {"type": "LoadBalancer"},
             "web": {"tlsSecret": "a", "basicAuthSecret": "a", "basicAuthUsers": {"a": format!("$2y$10${:053}", 0)}},
         }),
-        json!({"import": {"enabled": true, "source": "a"}, "enableAdminAPI": true}),
-        json!({"autoscaling": {"enabled": true}, "grafana": {"enabled": false}, "archive": {"url": "s3://a"}}),
+        json!({
+            "import": {"enabled": true, "source": "a"},
+            "enableAdminAPI": true,
+            "grafana": {"persistence": {"enabled": true}},
+        }),
+        json!({
+            "autoscaling": {"enabled": true},
+            "grafana": {"enabled": false},
+            "archive": {"url": "s3://a"},
+            "alertmanager": {"persistentVolume": {"enabled": true}},
+            "dashboards": {"defaultDatasource": {"name": "a"}},
+        }),
     ];
     let bases = bases.map(|values| (template("pleiades", &values).unwrap(), values));
     let has_effect = |path: &str, schema: &Value| {
@@ -41,13 +51,8 @@ fn every_value_changes_what_is_rendered() {
     };
     let mut without_effect = Vec::from_iter(&leaves);
     without_effect.retain(|(path, schema)| !has_effect(path, schema));
-    // This Job exists only in upgrades of a live release. `make test-chart` checks its image.
     let without_effect = without_effect.iter().map(|(path, _)| path.as_str());
-    let expected = ["digest", "pullPolicy", "registry", "repository", "tag"];
-    assert_eq!(
-        Vec::from_iter(without_effect),
-        expected.map(|key| format!("upgradeJob.image.{key}"))
-    );
+    assert_eq!(Vec::from_iter(without_effect), [""; 0]);
 }
 
 #[test]
@@ -79,7 +84,9 @@ fn wrong_values_are_refused_by_name() {
         [{"resources": {"limit": {"cpu": 1}}}, "limit"],
         [{"podLabels": {"a": 1}}, "podLabels"],
         [{"storage": "50GB"}, "storage"],
-        [{"retention": 15}, "retention"],
+        [{"retention": 15}, "retention is 15, but needs a whole number with one of the units"],
+        [{"retention": "30"}, "such as 30d"],
+        [{"retention": "1.5d"}, "such as 30d"],
         [{"retentionSize": "40Gi"}, "retentionSize"],
         [{"replicationFactor": 0}, "replicationFactor"],
         [{"discoverer": {"replicas": 2}}, "replicas"],
@@ -127,12 +134,63 @@ fn wrong_values_are_refused_by_name() {
         [{"teams": {"enabled": true, "config": "["}}, "teams.config is not valid YAML"],
         [{"teams": {"enabled": true, "grafanaSecret": "a"}}, "teams.grafanaSecret needs"],
     ]);
-    for case in [&cases, &of_archive, &of_teams]
+    let sidecar = json!({"name": "proxy", "image": "a", "resources": {"requests": {"cpu": 2}, "limits": {"cpu": 1}}});
+    let of_resources = json!([
+        [{"memory": "1792Mi"}, "memory is 1792Mi, but memoryLimit is only 1536Mi"],
+        [{"cpu": 2, "resources": {"limits": {"cpu": 1}}}, ": cpu is 2, but resources.limits.cpu is only 1"],
+        [{"querier": {"resources": {"requests": {"memory": "3Gi"}}}}, "the default of querier.resources.limits.memory is only"],
+        [{"grafana": {"resources": {"limits": {"memory": "1Mi"}}}}, "but grafana.resources.limits.memory is only 1Mi"],
+        [{"ruler": {"extraContainers": [sidecar]}}, "resources.requests.cpu of the container proxy in ruler is 2"],
+        [{"ruler": {"initContainers": [sidecar]}}, "resources.requests.cpu of the container proxy in ruler is 2"],
+        [{"memory": "2GB"}, "memory is \"2GB\", which is not a quantity"],
+    ]);
+    for case in [&cases, &of_archive, &of_teams, &of_resources]
         .into_iter()
         .flat_map(|all| all.as_array().unwrap())
     {
         let error = template("pleiades", &case[0]).err().unwrap_or_default();
         assert!(error.contains(case[1].as_str().unwrap()), "{case}: {error}");
+    }
+}
+
+#[test]
+fn requests_and_limits_are_compared_in_every_unit() {
+    // The last two quantities of each row are equal, and the first one is a little smaller.
+    let rows = json!([
+        ["99999999n", "100000u", 0.1],
+        ["1499m", "1500m", "+1.5"],
+        ["1k", "1.024k", "1Ki"],
+        ["1M", "1048576", "1Mi"],
+        ["1G", ".5e10", "5G"],
+        ["1535Mi", "1.5Gi", 1_610_612_736],
+        ["1T", "1024Gi", "1Ti"],
+        ["1P", "1024Ti", "1Pi"],
+        ["999P", "1E18", "1E"],
+        ["1E", "1024Pi", "1Ei"],
+    ]);
+    let with_memory = |request: &Value, limit: &Value| {
+        template(
+            "pleiades",
+            &json!({"memory": request, "memoryLimit": limit}),
+        )
+    };
+    for row in rows.as_array().unwrap() {
+        assert_eq!(with_memory(&row[1], &row[2]).err(), None, "{row}");
+        let error = with_memory(&row[2], &row[0]).err().unwrap_or_default();
+        assert!(error.contains("raise that limit"), "{row}: {error}");
+    }
+}
+
+/// The default timeout of one second makes the kubelet kill pods on a node that is short of CPU.
+#[test]
+fn probes_wait_for_a_slow_answer() {
+    let objects = render(&json!({}));
+    for container in all_workloads(&objects).map(container) {
+        for name in ["startupProbe", "readinessProbe", "livenessProbe"] {
+            let probe = &container[name];
+            let is_patient = probe.is_null() || probe["timeoutSeconds"].as_u64() >= Some(5);
+            assert!(is_patient, "{name} of {}", container["name"]);
+        }
     }
 }
 
