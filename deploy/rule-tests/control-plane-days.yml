@@ -14,7 +14,10 @@ tests:
         eval_time: 200m
         exp_alerts:
           - exp_labels: {severity: info}
-            exp_annotations: {summary: "2% of the API server's requests of the last 3 days failed or were slow"}
+            exp_annotations:
+              summary: "2% of the API server's requests of the last 3 days failed or were slow"
+              description: "Deployments, controllers and kubectl are delayed or fail. The dashboard \"Kubernetes / Control plane\" shows which requests are affected, and whether etcd is slow."
+              runbook_url: /runbooks/kubeapierrorbudgetburn
       - {alertname: KubeAPIErrorBudgetBurn, eval_time: 10h}
   - name: a component that is gone is missed for days
     interval: 1m
@@ -25,4 +28,7 @@ tests:
         eval_time: 25h
         exp_alerts:
           - exp_labels: {job: coredns, severity: critical}
-            exp_annotations: {summary: "All instances of coredns are down"}
+            exp_annotations:
+              summary: "All instances of coredns are down"
+              description: "Pods may not be placed, replaced or found until coredns is back. Check its pods in kube-system, or run `crictl ps -a` on their nodes."
+              runbook_url: /runbooks/kubecomponentdown

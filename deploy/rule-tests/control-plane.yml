@@ -12,9 +12,15 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {severity: critical}
-            exp_annotations: {summary: "20% of the API server's requests of the last hour failed or were slow"}
+            exp_annotations:
+              summary: "20% of the API server's requests of the last hour failed or were slow"
+              description: "Deployments, controllers and kubectl are delayed or fail. The dashboard \"Kubernetes / Control plane\" shows which requests are affected, and whether etcd is slow."
+              runbook_url: /runbooks/kubeapierrorbudgetburn
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: "20% of the API server's requests of the last 6 hours failed or were slow"}
+            exp_annotations:
+              summary: "20% of the API server's requests of the last 6 hours failed or were slow"
+              description: "Deployments, controllers and kubectl are delayed or fail. The dashboard \"Kubernetes / Control plane\" shows which requests are affected, and whether etcd is slow."
+              runbook_url: /runbooks/kubeapierrorbudgetburn
       - {alertname: KubeAPIErrorBudgetBurn, eval_time: 60m}
   - name: KubeComponentDown
     input_series:
@@ -25,7 +31,10 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: etcd, severity: critical}
-            exp_annotations: {summary: "All instances of etcd are down"}
+            exp_annotations:
+              summary: "All instances of etcd are down"
+              description: "Pods may not be placed, replaced or found until etcd is back. Check its pods in kube-system, or run `crictl ps -a` on their nodes."
+              runbook_url: /runbooks/kubecomponentdown
       - {alertname: KubeComponentDown, eval_time: 25m}
   - name: KubeComponentInstanceDown
     input_series:
@@ -38,7 +47,10 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {instance: "10.0.0.1:2381", job: etcd, node: node-1, severity: warning}
-            exp_annotations: {summary: "etcd on 10.0.0.1:2381 does not answer scrapes"}
+            exp_annotations:
+              summary: "etcd on 10.0.0.1:2381 does not answer scrapes"
+              description: "Other instances of etcd still answer. Check node-1 before you stop another one."
+              runbook_url: /runbooks/kubecomponentinstancedown
       - {alertname: KubeComponentInstanceDown, eval_time: 35m}
   - name: KubeMetricsUnreachable
     input_series:
@@ -49,7 +61,10 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {job: etcd, severity: info}
-            exp_annotations: {summary: "The metrics of etcd cannot be reached. kubeadm binds them to loopback by default"}
+            exp_annotations:
+              summary: "The metrics of etcd cannot be reached"
+              description: "Alerts about etcd cannot fire. kubeadm binds its metrics to loopback by default: change that address, or silence this alert."
+              runbook_url: /runbooks/kubemetricsunreachable
       - {alertname: KubeMetricsUnreachable, eval_time: 35m}
   - name: KubeVersionMismatch
     input_series:
@@ -62,7 +77,10 @@ tests:
         eval_time: 70m
         exp_alerts:
           - exp_labels: {severity: info}
-            exp_annotations: {summary: "The control plane and the kubelets run 2 minor versions of Kubernetes"}
+            exp_annotations:
+              summary: "The control plane and the kubelets run 2 minor versions of Kubernetes"
+              description: "An upgrade is unfinished, and may block the next one. `count by (job, git_version) (kubernetes_build_info)` shows what is left."
+              runbook_url: /runbooks/kubeversionmismatch
       - {alertname: KubeVersionMismatch, eval_time: 80m}
   - name: KubeAPITerminatedRequests
     input_series:
@@ -75,7 +93,10 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: "The API server rejects or aborts 25% of its requests to protect itself"}
+            exp_annotations:
+              summary: "The API server rejects or aborts 25% of its requests to protect itself"
+              description: "Controllers and kubectl must retry. apiserver_flowcontrol_rejected_requests_total shows which clients send too much."
+              runbook_url: /runbooks/kubeapiterminatedrequests
       - {alertname: KubeAPITerminatedRequests, eval_time: 30m}
   - name: KubeClientErrors
     input_series:
@@ -87,7 +108,10 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {instance: node-1, job: kubelet, severity: warning}
-            exp_annotations: {summary: "2% of the requests of kubelet node-1 to the API server fail"}
+            exp_annotations:
+              summary: "2% of the requests of kubelet node-1 to the API server fail"
+              description: "The component does its work late or not at all. Read the log of kubelet on node-1, or that of the API server if other clients fail, too."
+              runbook_url: /runbooks/kubeclienterrors
       - {alertname: KubeClientErrors, eval_time: 35m}
   - name: KubeClientCertificateExpiration
     input_series:
@@ -101,7 +125,10 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {job: apiserver, severity: warning}
-            exp_annotations: {summary: "A client of the API server uses a certificate that expires in 1h 40m 48s"}
+            exp_annotations:
+              summary: "A client of the API server uses a certificate that expires in 1h 40m 48s"
+              description: "That client then loses its access. On kubeadm clusters, start with `kubeadm certs check-expiration`."
+              runbook_url: /runbooks/kubeclientcertificateexpiration
       - {alertname: KubeClientCertificateExpiration, eval_time: 25m}
   - name: KubeAggregatedAPIDown
     input_series:
@@ -112,7 +139,10 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {name: "v1beta1.metrics.k8s.io", severity: warning}
-            exp_annotations: {summary: "The API v1beta1.metrics.k8s.io, which an extension server provides, is not available"}
+            exp_annotations:
+              summary: "The API v1beta1.metrics.k8s.io, which an extension server provides, is not available"
+              description: "Its clients fail, and deleting a namespace may hang. `kubectl describe apiservice v1beta1.metrics.k8s.io` shows the reason."
+              runbook_url: /runbooks/kubeaggregatedapidown
       - {alertname: KubeAggregatedAPIDown, eval_time: 30m}
   - name: KubeAggregatedAPIErrors
     input_series:
@@ -123,7 +153,10 @@ tests:
         eval_time: 30m
         exp_alerts:
           - exp_labels: {name: "v1beta1.metrics.k8s.io", severity: warning}
-            exp_annotations: {summary: "The API v1beta1.metrics.k8s.io, which an extension server provides, keeps failing and returning"}
+            exp_annotations:
+              summary: "The API v1beta1.metrics.k8s.io, which an extension server provides, keeps failing and returning"
+              description: "Its clients fail at times. `kubectl get apiservice v1beta1.metrics.k8s.io` names its Service: look for restarts of the pods behind it."
+              runbook_url: /runbooks/kubeaggregatedapierrors
       - {alertname: KubeAggregatedAPIErrors, eval_time: 50m}
   - name: EtcdNoLeader
     input_series:
@@ -134,7 +167,10 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {instance: etcd-1, job: etcd, severity: critical}
-            exp_annotations: {summary: "etcd on etcd-1 has no leader"}
+            exp_annotations:
+              summary: "etcd on etcd-1 has no leader"
+              description: "This member cannot write, and without a majority nothing in the cluster can change. Check that etcd-1 reaches the other members."
+              runbook_url: /runbooks/etcdnoleader
       - {alertname: EtcdNoLeader, eval_time: 21m}
   - name: EtcdSlowDisk
     input_series:
@@ -147,7 +183,10 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {instance: etcd-1, severity: warning}
-            exp_annotations: {summary: "Disk syncs of etcd on etcd-1 take 509.4ms"}
+            exp_annotations:
+              summary: "Disk syncs of etcd on etcd-1 take 509.4ms"
+              description: "Writes to the API server are slow, and etcd may lose its leader. Check what else uses the disk of etcd-1."
+              runbook_url: /runbooks/etcdslowdisk
       - {alertname: EtcdSlowDisk, eval_time: 30m}
   - name: EtcdDatabaseAlmostFull
     input_series:
@@ -159,7 +198,10 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {instance: etcd-1, job: etcd, severity: critical}
-            exp_annotations: {summary: "The database of etcd on etcd-1 has reached 81% of its quota"}
+            exp_annotations:
+              summary: "The database of etcd on etcd-1 has reached 81% of its quota"
+              description: "At the quota, etcd refuses all writes. Delete unused objects, then compact and defragment etcd-1."
+              runbook_url: /runbooks/etcddatabasealmostfull
       - {alertname: EtcdDatabaseAlmostFull, eval_time: 30m}
   - name: CoreDNSErrors
     input_series:
@@ -171,5 +213,8 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: "CoreDNS fails to answer 4% of all requests"}
+            exp_annotations:
+              summary: "CoreDNS fails to answer 4% of all requests"
+              description: "Pods cannot resolve some names. Read the log of CoreDNS, and check that its upstream servers answer."
+              runbook_url: /runbooks/corednserrors
       - {alertname: CoreDNSErrors, eval_time: 30m}

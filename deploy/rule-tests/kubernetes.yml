@@ -13,7 +13,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubePodCrashLooping
           - exp_labels: {container: app, namespace: shop, pod: cart-1, reason: CrashLoopBackOff, severity: warning}
-            exp_annotations: {summary: "shop/cart-1: container app keeps crashing"}
+            exp_annotations: &KubePodCrashLooping-text
+              summary: "shop/cart-1: container app keeps crashing"
+              description: "The pod cannot work between the restarts. `kubectl -n shop logs cart-1 -c app --previous` shows why the container ended."
+              runbook_url: /runbooks/kubepodcrashlooping
       - {alertname: KubePodCrashLooping, eval_time: 35m, exp_alerts: *KubePodCrashLooping}
       - {alertname: KubePodCrashLooping, eval_time: 47m}
   - name: an init container crashes
@@ -25,7 +28,7 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {container: app, namespace: shop, pod: cart-1, reason: CrashLoopBackOff, severity: warning}
-            exp_annotations: {summary: "shop/cart-1: container app keeps crashing"}
+            exp_annotations: *KubePodCrashLooping-text
       - {alertname: KubePodCrashLooping, eval_time: 35m}
   - name: KubeContainerOOMKilled
     input_series:
@@ -38,7 +41,10 @@ tests:
         eval_time: 8m
         exp_alerts: &KubeContainerOOMKilled
           - exp_labels: {container: app, namespace: shop, pod: cart-1, severity: warning}
-            exp_annotations: {summary: "shop/cart-1: container app exceeded its memory limit"}
+            exp_annotations: &KubeContainerOOMKilled-text
+              summary: "shop/cart-1: container app exceeded its memory limit"
+              description: "The container was killed, and has lost its work in progress. Raise the memory limit of app, or look for a leak."
+              runbook_url: /runbooks/kubecontaineroomkilled
       - {alertname: KubeContainerOOMKilled, eval_time: 20m, exp_alerts: *KubeContainerOOMKilled}
       - {alertname: KubeContainerOOMKilled, eval_time: 36m}
   - name: a sidecar exceeds its memory limit
@@ -50,7 +56,7 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {container: app, namespace: shop, pod: cart-1, severity: warning}
-            exp_annotations: {summary: "shop/cart-1: container app exceeded its memory limit"}
+            exp_annotations: *KubeContainerOOMKilled-text
       - {alertname: KubeContainerOOMKilled, eval_time: 25m}
   - name: KubeContainerWaiting
     input_series:
@@ -62,7 +68,10 @@ tests:
         eval_time: 68m
         exp_alerts: &KubeContainerWaiting
           - exp_labels: {container: app, namespace: shop, pod: cart-1, reason: ImagePullBackOff, severity: warning}
-            exp_annotations: {summary: "shop/cart-1: container app has been waiting for an hour: ImagePullBackOff"}
+            exp_annotations: &KubeContainerWaiting-text
+              summary: "shop/cart-1: container app has been waiting for an hour: ImagePullBackOff"
+              description: "The pod cannot become ready. The events in `kubectl -n shop describe pod cart-1` show what it lacks."
+              runbook_url: /runbooks/kubecontainerwaiting
       - {alertname: KubeContainerWaiting, eval_time: 80m, exp_alerts: *KubeContainerWaiting}
       - {alertname: KubeContainerWaiting, eval_time: 92m}
   - name: the kubelet keeps trying to pull an image
@@ -75,7 +84,7 @@ tests:
         eval_time: 65m
         exp_alerts:
           - exp_labels: {container: app, namespace: shop, pod: cart-1, reason: ImagePullBackOff, severity: warning}
-            exp_annotations: {summary: "shop/cart-1: container app has been waiting for an hour: ImagePullBackOff"}
+            exp_annotations: *KubeContainerWaiting-text
       - {alertname: KubeContainerWaiting, eval_time: 80m}
   - name: KubePodNotReady
     input_series:
@@ -89,7 +98,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubePodNotReady
           - exp_labels: {namespace: shop, pod: cart-1, severity: warning}
-            exp_annotations: {summary: "shop/cart-1 has not been ready for 15 minutes"}
+            exp_annotations:
+              summary: "shop/cart-1 has not been ready for 15 minutes: it has started, but its readiness probe fails or its node is lost"
+              description: "Services send no requests to the pod. The events in `kubectl -n shop describe pod cart-1` show the details."
+              runbook_url: /runbooks/kubepodnotready
       - {alertname: KubePodNotReady, eval_time: 35m, exp_alerts: *KubePodNotReady}
       - {alertname: KubePodNotReady, eval_time: 47m}
   - name: a pod cannot be scheduled
@@ -107,9 +119,49 @@ tests:
         eval_time: 23m
         exp_alerts: &a-pod-cannot-be-scheduled
           - exp_labels: {namespace: shop, pod: cart-1, severity: warning}
-            exp_annotations: {summary: "shop/cart-1 has not been ready for 15 minutes"}
+            exp_annotations: &KubePodNotReady-text
+              summary: "shop/cart-1 has not been ready for 15 minutes: it cannot be scheduled on any node"
+              description: "Services send no requests to the pod. The events in `kubectl -n shop describe pod cart-1` show the details."
+              runbook_url: /runbooks/kubepodnotready
       - {alertname: KubePodNotReady, eval_time: 35m, exp_alerts: *a-pod-cannot-be-scheduled}
       - {alertname: KubePodNotReady, eval_time: 47m}
+  - name: the alert of a pod continues when the reason changes
+    input_series:
+      - {series: 'kube_pod_status_phase{namespace="shop", pod="cart-1", phase="Pending", job="kube-state-metrics", instance="10.0.0.1:8080"}', values: 1x25}
+      - {series: 'kube_pod_status_unschedulable{namespace="shop", pod="cart-1", job="kube-state-metrics", instance="10.0.0.1:8080"}', values: 1x10 stale}
+      - {series: 'kube_pod_init_container_status_waiting_reason{namespace="shop", pod="cart-1", container="migrate", reason="CrashLoopBackOff", job="kube-state-metrics", instance="10.0.0.1:8080"}', values: _x16 1x3 stale}
+      - {series: 'kube_pod_init_container_status_waiting_reason{namespace="shop", pod="cart-1", container="warm", reason="PodInitializing", job="kube-state-metrics", instance="10.0.0.1:8080"}', values: _x16 1x9}
+      - {series: 'kube_pod_container_status_waiting_reason{namespace="shop", pod="cart-1", container="app", reason="PodInitializing", job="kube-state-metrics", instance="10.0.0.1:8080"}', values: _x16 1x3 stale}
+      - {series: 'kube_pod_container_status_waiting_reason{namespace="shop", pod="cart-1", container="proxy", reason="PodInitializing", job="kube-state-metrics", instance="10.0.0.1:8080"}', values: _x16 1x3 stale}
+      - {series: 'kube_pod_container_status_waiting_reason{namespace="shop", pod="cart-1", container="app", reason="ImagePullBackOff", job="kube-state-metrics", instance="10.0.0.1:8080"}', values: _x20 1x5}
+      # Two waiting containers give one alert.
+      - {series: 'kube_pod_container_status_waiting_reason{namespace="shop", pod="cart-1", container="proxy", reason="ImagePullBackOff", job="kube-state-metrics", instance="10.0.0.1:8080"}', values: _x20 1x2 stale}
+    alert_rule_test:
+      - {alertname: KubePodNotReady, eval_time: 14m}
+      - alertname: KubePodNotReady
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {namespace: shop, pod: cart-1, severity: warning}
+            exp_annotations:
+              summary: "shop/cart-1 has not been ready for 15 minutes: its phase is Pending"
+              description: "Services send no requests to the pod. The events in `kubectl -n shop describe pod cart-1` show the details."
+              runbook_url: /runbooks/kubepodnotready
+      - alertname: KubePodNotReady
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {namespace: shop, pod: cart-1, severity: warning}
+            exp_annotations:
+              summary: "shop/cart-1 has not been ready for 15 minutes: container migrate is waiting (CrashLoopBackOff)"
+              description: "Services send no requests to the pod. The events in `kubectl -n shop describe pod cart-1` show the details."
+              runbook_url: /runbooks/kubepodnotready
+      - alertname: KubePodNotReady
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: {namespace: shop, pod: cart-1, severity: warning}
+            exp_annotations:
+              summary: "shop/cart-1 has not been ready for 15 minutes: container app is waiting (ImagePullBackOff)"
+              description: "Services send no requests to the pod. The events in `kubectl -n shop describe pod cart-1` show the details."
+              runbook_url: /runbooks/kubepodnotready
   - name: the pod of a Job needs a node, and a gated pod does not
     input_series:
       - {series: 'kube_pod_owner{namespace="shop", pod="cart-1", uid="5081c771", owner_kind="Job", owner_name="cart", owner_is_controller="true", job="kube-state-metrics", instance="10.0.0.1:8080"}', values: 1x45}
@@ -126,7 +178,7 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {namespace: shop, pod: cart-1, severity: warning}
-            exp_annotations: {summary: "shop/cart-1 has not been ready for 15 minutes"}
+            exp_annotations: *KubePodNotReady-text
       - {alertname: KubePodNotReady, eval_time: 45m}
   - name: KubeDeploymentReplicasMismatch
     input_series:
@@ -142,7 +194,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubeDeploymentReplicasMismatch
           - exp_labels: {deployment: cart, namespace: shop, severity: warning}
-            exp_annotations: {summary: "Deployment shop/cart lacks available replicas"}
+            exp_annotations:
+              summary: "Deployment shop/cart lacks available replicas"
+              description: "The application has less capacity than it should, or none. Run `kubectl -n shop describe deployment cart`, and look at the pods that are not ready."
+              runbook_url: /runbooks/kubedeploymentreplicasmismatch
       - {alertname: KubeDeploymentReplicasMismatch, eval_time: 35m, exp_alerts: *KubeDeploymentReplicasMismatch}
       - {alertname: KubeDeploymentReplicasMismatch, eval_time: 47m}
   - name: KubeDeploymentRolloutStuck
@@ -156,7 +211,10 @@ tests:
         eval_time: 13m
         exp_alerts: &KubeDeploymentRolloutStuck
           - exp_labels: {deployment: cart, namespace: shop, severity: warning}
-            exp_annotations: {summary: "The rollout of Deployment shop/cart has passed its deadline"}
+            exp_annotations:
+              summary: "The rollout of Deployment shop/cart has passed its deadline"
+              description: "The new version is not fully in use, and old pods may still serve. Look at the new pods, or go back with `kubectl -n shop rollout undo deployment cart`."
+              runbook_url: /runbooks/kubedeploymentrolloutstuck
       - {alertname: KubeDeploymentRolloutStuck, eval_time: 25m, exp_alerts: *KubeDeploymentRolloutStuck}
       - {alertname: KubeDeploymentRolloutStuck, eval_time: 37m}
   - name: KubeDeploymentGenerationMismatch
@@ -171,7 +229,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubeDeploymentGenerationMismatch
           - exp_labels: {deployment: cart, namespace: shop, severity: warning}
-            exp_annotations: {summary: "The controller has not acted on the last change of Deployment shop/cart"}
+            exp_annotations:
+              summary: "The controller has not acted on the last change of Deployment shop/cart"
+              description: "The change of cart has no effect. Check that the controller manager runs, and read its log."
+              runbook_url: /runbooks/kubedeploymentgenerationmismatch
       - {alertname: KubeDeploymentGenerationMismatch, eval_time: 35m, exp_alerts: *KubeDeploymentGenerationMismatch}
       - {alertname: KubeDeploymentGenerationMismatch, eval_time: 47m}
   - name: KubeStatefulSetReplicasMismatch
@@ -188,7 +249,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubeStatefulSetReplicasMismatch
           - exp_labels: {statefulset: cart, namespace: shop, severity: warning}
-            exp_annotations: {summary: "StatefulSet shop/cart lacks ready replicas"}
+            exp_annotations:
+              summary: "StatefulSet shop/cart lacks ready replicas"
+              description: "The application has less capacity or redundancy than it should. Look at the first pod of cart that is not ready, since the later ones may wait for it."
+              runbook_url: /runbooks/kubestatefulsetreplicasmismatch
       - {alertname: KubeStatefulSetReplicasMismatch, eval_time: 35m, exp_alerts: *KubeStatefulSetReplicasMismatch}
       - {alertname: KubeStatefulSetReplicasMismatch, eval_time: 47m}
   - name: KubeStatefulSetUpdateNotRolledOut
@@ -208,7 +272,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubeStatefulSetUpdateNotRolledOut
           - exp_labels: {statefulset: cart, namespace: shop, severity: warning}
-            exp_annotations: {summary: "StatefulSet shop/cart still has pods of an old revision, and replaces none"}
+            exp_annotations:
+              summary: "StatefulSet shop/cart still has pods of an old revision, and replaces none"
+              description: "The last change has not reached all pods. Check the update strategy of cart, and whether its newest pod is ready."
+              runbook_url: /runbooks/kubestatefulsetupdatenotrolledout
       - {alertname: KubeStatefulSetUpdateNotRolledOut, eval_time: 35m, exp_alerts: *KubeStatefulSetUpdateNotRolledOut}
       - {alertname: KubeStatefulSetUpdateNotRolledOut, eval_time: 47m}
   - name: KubeStatefulSetGenerationMismatch
@@ -223,7 +290,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubeStatefulSetGenerationMismatch
           - exp_labels: {statefulset: cart, namespace: shop, severity: warning}
-            exp_annotations: {summary: "The controller has not acted on the last change of StatefulSet shop/cart"}
+            exp_annotations:
+              summary: "The controller has not acted on the last change of StatefulSet shop/cart"
+              description: "The change has no effect. `kubectl -n shop describe statefulset cart` shows whether a pod or a claim cannot be created."
+              runbook_url: /runbooks/kubestatefulsetgenerationmismatch
       - {alertname: KubeStatefulSetGenerationMismatch, eval_time: 35m, exp_alerts: *KubeStatefulSetGenerationMismatch}
       - {alertname: KubeStatefulSetGenerationMismatch, eval_time: 47m}
   - name: KubeDaemonSetRolloutStuck
@@ -240,7 +310,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubeDaemonSetRolloutStuck
           - exp_labels: {daemonset: cart, namespace: shop, severity: warning}
-            exp_annotations: {summary: "DaemonSet shop/cart does not run its current revision on all its nodes"}
+            exp_annotations: &KubeDaemonSetRolloutStuck-text
+              summary: "DaemonSet shop/cart does not run its current revision on all its nodes"
+              description: "Some nodes have an old pod, or none that is ready. Run `kubectl -n shop describe daemonset cart`, and look at the pods on these nodes."
+              runbook_url: /runbooks/kubedaemonsetrolloutstuck
       - {alertname: KubeDaemonSetRolloutStuck, eval_time: 35m, exp_alerts: *KubeDaemonSetRolloutStuck}
       - {alertname: KubeDaemonSetRolloutStuck, eval_time: 47m}
   - name: the old pods of a DaemonSet are available, and are not replaced
@@ -254,7 +327,7 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {daemonset: cart, namespace: shop, severity: warning}
-            exp_annotations: {summary: "DaemonSet shop/cart does not run its current revision on all its nodes"}
+            exp_annotations: *KubeDaemonSetRolloutStuck-text
       - {alertname: KubeDaemonSetRolloutStuck, eval_time: 45m}
   - name: KubeDaemonSetMisScheduled
     input_series:
@@ -266,7 +339,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubeDaemonSetMisScheduled
           - exp_labels: {daemonset: cart, namespace: shop, severity: warning}
-            exp_annotations: {summary: "DaemonSet shop/cart has pods on 2 nodes that it should not use"}
+            exp_annotations:
+              summary: "DaemonSet shop/cart has pods on 2 nodes that it should not use"
+              description: "These pods will not be replaced when they end. Add a toleration to cart, or delete them."
+              runbook_url: /runbooks/kubedaemonsetmisscheduled
       - {alertname: KubeDaemonSetMisScheduled, eval_time: 35m, exp_alerts: *KubeDaemonSetMisScheduled}
       - {alertname: KubeDaemonSetMisScheduled, eval_time: 47m}
   - name: KubeJobFailed
@@ -279,7 +355,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubeJobFailed
           - exp_labels: {job_name: export, namespace: shop, severity: warning}
-            exp_annotations: {summary: "Job shop/export failed"}
+            exp_annotations:
+              summary: "Job shop/export failed"
+              description: "Its work is not done, and Kubernetes does not try again. Read `kubectl -n shop logs job/export`, then delete the job to end this alert."
+              runbook_url: /runbooks/kubejobfailed
       - {alertname: KubeJobFailed, eval_time: 35m, exp_alerts: *KubeJobFailed}
       - {alertname: KubeJobFailed, eval_time: 47m}
   - name: KubeJobNotCompleted
@@ -293,12 +372,18 @@ tests:
         eval_time: 8m
         exp_alerts:
           - exp_labels: {job_name: export, namespace: shop, severity: warning}
-            exp_annotations: {summary: "Job shop/export has been running for 12h 5m 0s"}
+            exp_annotations:
+              summary: "Job shop/export has been running for 12h 5m 0s"
+              description: "The job may hang, and hold up later runs. `kubectl -n shop logs job/export` shows whether it makes progress."
+              runbook_url: /runbooks/kubejobnotcompleted
       - alertname: KubeJobNotCompleted
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job_name: export, namespace: shop, severity: warning}
-            exp_annotations: {summary: "Job shop/export has been running for 12h 20m 0s"}
+            exp_annotations:
+              summary: "Job shop/export has been running for 12h 20m 0s"
+              description: "The job may hang, and hold up later runs. `kubectl -n shop logs job/export` shows whether it makes progress."
+              runbook_url: /runbooks/kubejobnotcompleted
       - {alertname: KubeJobNotCompleted, eval_time: 32m}
   - name: KubeHpaMaxedOut
     input_series:
@@ -314,7 +399,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubeHpaMaxedOut
           - exp_labels: {horizontalpodautoscaler: cart, namespace: shop, severity: warning}
-            exp_annotations: {summary: "HorizontalPodAutoscaler shop/cart cannot add replicas: it has reached its maximum"}
+            exp_annotations:
+              summary: "HorizontalPodAutoscaler shop/cart cannot add replicas: it has reached its maximum"
+              description: "More load will slow the application down. If `kubectl -n shop describe hpa cart` shows real load, raise maxReplicas."
+              runbook_url: /runbooks/kubehpamaxedout
       - {alertname: KubeHpaMaxedOut, eval_time: 35m, exp_alerts: *KubeHpaMaxedOut}
       - {alertname: KubeHpaMaxedOut, eval_time: 47m}
   - name: KubeHpaReplicasMismatch
@@ -329,7 +417,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubeHpaReplicasMismatch
           - exp_labels: {horizontalpodautoscaler: cart, namespace: shop, severity: warning}
-            exp_annotations: {summary: "HorizontalPodAutoscaler shop/cart does not reach the number of replicas that it wants"}
+            exp_annotations:
+              summary: "HorizontalPodAutoscaler shop/cart does not reach the number of replicas that it wants"
+              description: "The application does not follow its load. `kubectl -n shop describe hpa cart` shows whether the autoscaler can scale its target."
+              runbook_url: /runbooks/kubehpareplicasmismatch
       - {alertname: KubeHpaReplicasMismatch, eval_time: 35m, exp_alerts: *KubeHpaReplicasMismatch}
       - {alertname: KubeHpaReplicasMismatch, eval_time: 47m}
   - name: KubePdbNotEnoughHealthyPods
@@ -346,7 +437,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubePdbNotEnoughHealthyPods
           - exp_labels: {poddisruptionbudget: cart, namespace: shop, severity: warning}
-            exp_annotations: {summary: "PodDisruptionBudget shop/cart lacks 2 healthy pods"}
+            exp_annotations:
+              summary: "PodDisruptionBudget shop/cart lacks 2 healthy pods"
+              description: "The nodes of its pods cannot be drained. Repair the pods, or correct the budget: `kubectl -n shop describe pdb cart`."
+              runbook_url: /runbooks/kubepdbnotenoughhealthypods
       - {alertname: KubePdbNotEnoughHealthyPods, eval_time: 35m, exp_alerts: *KubePdbNotEnoughHealthyPods}
       - {alertname: KubePdbNotEnoughHealthyPods, eval_time: 47m}
   - name: KubeCPUOvercommit
@@ -369,7 +463,10 @@ tests:
         eval_time: 18m
         exp_alerts: &KubeCPUOvercommit
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: "Pods request more CPU than the cluster has without its largest node"}
+            exp_annotations: &KubeCPUOvercommit-text
+              summary: "Pods request more CPU than the cluster has without its largest node"
+              description: "If that node fails, some pods stay Pending. Add a node, or lower CPU requests that are far above the usage."
+              runbook_url: /runbooks/kubecpuovercommit
       - {alertname: KubeCPUOvercommit, eval_time: 30m, exp_alerts: *KubeCPUOvercommit}
       - {alertname: KubeCPUOvercommit, eval_time: 42m}
   - name: KubeMemoryOvercommit
@@ -392,7 +489,10 @@ tests:
         eval_time: 18m
         exp_alerts: &KubeMemoryOvercommit
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: "Pods request more memory than the cluster has without its largest node"}
+            exp_annotations:
+              summary: "Pods request more memory than the cluster has without its largest node"
+              description: "If that node fails, some pods stay Pending. Add a node, or lower memory requests that are far above the usage."
+              runbook_url: /runbooks/kubememoryovercommit
       - {alertname: KubeMemoryOvercommit, eval_time: 30m, exp_alerts: *KubeMemoryOvercommit}
       - {alertname: KubeMemoryOvercommit, eval_time: 42m}
   - name: two kube-state-metrics count each object once
@@ -414,7 +514,7 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {severity: warning}
-            exp_annotations: {summary: "Pods request more CPU than the cluster has without its largest node"}
+            exp_annotations: *KubeCPUOvercommit-text
       - {alertname: KubeCPUOvercommit, eval_time: 30m}
     promql_expr_test:
       - expr: 'namespace_cpu:kube_pod_container_resource_requests:sum'
@@ -433,7 +533,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubeQuotaAlmostFull
           - exp_labels: {namespace: shop, resource: pods, resourcequota: small, severity: info}
-            exp_annotations: {summary: "Namespace shop uses 91% of its quota for pods"}
+            exp_annotations:
+              summary: "Namespace shop uses 91% of its quota for pods"
+              description: "At the limit, new objects are refused. Raise the quota or delete objects: `kubectl -n shop describe resourcequota small`."
+              runbook_url: /runbooks/kubequotaalmostfull
       - {alertname: KubeQuotaAlmostFull, eval_time: 35m, exp_alerts: *KubeQuotaAlmostFull}
       - {alertname: KubeQuotaAlmostFull, eval_time: 47m}
   - name: KubeQuotaExceeded
@@ -448,7 +551,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubeQuotaExceeded
           - exp_labels: {namespace: shop, resource: pods, resourcequota: small, severity: warning}
-            exp_annotations: {summary: "Namespace shop uses more than its quota for pods"}
+            exp_annotations:
+              summary: "Namespace shop uses more than its quota for pods"
+              description: "New objects are refused, even pods that replace others. Raise the quota or delete objects: `kubectl -n shop describe resourcequota small`."
+              runbook_url: /runbooks/kubequotaexceeded
       - {alertname: KubeQuotaExceeded, eval_time: 35m, exp_alerts: *KubeQuotaExceeded}
       - {alertname: KubeQuotaExceeded, eval_time: 47m}
   - name: CPUThrottlingHigh
@@ -461,7 +567,10 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {container: app, namespace: shop, pod: cart-1, severity: info}
-            exp_annotations: {summary: "shop/cart-1: container app is throttled in 26% of all periods"}
+            exp_annotations:
+              summary: "shop/cart-1: container app is throttled in 26% of all periods"
+              description: "The container waits for CPU time even if its node has some. If it is too slow, raise or remove the CPU limit of app."
+              runbook_url: /runbooks/cputhrottlinghigh
       - {alertname: CPUThrottlingHigh, eval_time: 35m}
   # In these two, the pod that mounts the volume moves to another node.
   - name: KubePersistentVolumeFillingUp
@@ -476,9 +585,15 @@ tests:
         eval_time: 68m
         exp_alerts: &KubePersistentVolumeFillingUp
           - exp_labels: {namespace: shop, persistentvolumeclaim: data, severity: critical}
-            exp_annotations: {summary: "The volume of shop/data has 2% of its space left"}
+            exp_annotations:
+              summary: "The volume of shop/data has 2% of its space left"
+              description: "Writes fail when the volume is full. Expand the claim data, or delete data."
+              runbook_url: /runbooks/kubepersistentvolumefillingup
           - exp_labels: {namespace: shop, persistentvolumeclaim: data, severity: warning}
-            exp_annotations: {summary: "The volume of shop/data will be full within four days"}
+            exp_annotations:
+              summary: "The volume of shop/data will be full within four days"
+              description: "Writes fail when the volume is full. Expand the claim data, or delete data."
+              runbook_url: /runbooks/kubepersistentvolumefillingup
       - {alertname: KubePersistentVolumeFillingUp, eval_time: 80m, exp_alerts: *KubePersistentVolumeFillingUp}
       - {alertname: KubePersistentVolumeFillingUp, eval_time: 92m}
   - name: KubePersistentVolumeInodesFillingUp
@@ -493,9 +608,15 @@ tests:
         eval_time: 68m
         exp_alerts: &KubePersistentVolumeInodesFillingUp
           - exp_labels: {namespace: shop, persistentvolumeclaim: data, severity: critical}
-            exp_annotations: {summary: "The volume of shop/data has 2% of its inodes left"}
+            exp_annotations:
+              summary: "The volume of shop/data has 2% of its inodes left"
+              description: "Without inodes, no file can be created, even if there is space. Delete small files from data."
+              runbook_url: /runbooks/kubepersistentvolumeinodesfillingup
           - exp_labels: {namespace: shop, persistentvolumeclaim: data, severity: warning}
-            exp_annotations: {summary: "The volume of shop/data will have no inodes left within four days"}
+            exp_annotations:
+              summary: "The volume of shop/data will have no inodes left within four days"
+              description: "Without inodes, no file can be created, even if there is space. Delete small files from data."
+              runbook_url: /runbooks/kubepersistentvolumeinodesfillingup
       - {alertname: KubePersistentVolumeInodesFillingUp, eval_time: 80m, exp_alerts: *KubePersistentVolumeInodesFillingUp}
       - {alertname: KubePersistentVolumeInodesFillingUp, eval_time: 92m}
   - name: a claim that is only read may be full
@@ -512,7 +633,10 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {namespace: shop, persistentvolumeclaim: data, severity: critical}
-            exp_annotations: {summary: "The volume of shop/data has 0% of its space left"}
+            exp_annotations:
+              summary: "The volume of shop/data has 0% of its space left"
+              description: "Writes fail when the volume is full. Expand the claim data, or delete data."
+              runbook_url: /runbooks/kubepersistentvolumefillingup
   - name: KubePersistentVolumeErrors
     input_series:
       - {series: 'kube_persistentvolume_status_phase{persistentvolume="pv-1", phase="Failed", job="kube-state-metrics", instance="10.0.0.1:8080"}', values: 1x10 stale}
@@ -523,7 +647,10 @@ tests:
         eval_time: 13m
         exp_alerts: &KubePersistentVolumeErrors
           - exp_labels: {persistentvolume: pv-1, phase: Failed, severity: critical}
-            exp_annotations: {summary: "PersistentVolume pv-1 is Failed"}
+            exp_annotations:
+              summary: "PersistentVolume pv-1 is Failed"
+              description: "No pod can use the volume. `kubectl describe pv pv-1` shows the reason."
+              runbook_url: /runbooks/kubepersistentvolumeerrors
       - {alertname: KubePersistentVolumeErrors, eval_time: 25m, exp_alerts: *KubePersistentVolumeErrors}
       - {alertname: KubePersistentVolumeErrors, eval_time: 37m}
   - name: KubeNodeNotReady
@@ -538,7 +665,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubeNodeNotReady
           - exp_labels: {node: node-1, severity: warning}
-            exp_annotations: {summary: "Node node-1 has not been ready for 15 minutes"}
+            exp_annotations:
+              summary: "Node node-1 has not been ready for 15 minutes"
+              description: "The node gets no new pods, and its pods may be unreachable. The conditions in `kubectl describe node node-1` show why."
+              runbook_url: /runbooks/kubenodenotready
       - {alertname: KubeNodeNotReady, eval_time: 35m, exp_alerts: *KubeNodeNotReady}
       - {alertname: KubeNodeNotReady, eval_time: 47m}
   - name: KubeNodeReadinessFlapping
@@ -551,7 +681,10 @@ tests:
         eval_time: 32m
         exp_alerts: &KubeNodeReadinessFlapping
           - exp_labels: {node: node-1, severity: warning}
-            exp_annotations: {summary: "Node node-1 keeps changing between ready and not ready"}
+            exp_annotations:
+              summary: "Node node-1 keeps changing between ready and not ready"
+              description: "Its pods keep leaving their Services. Check the network and the load of node-1, and the log of its kubelet."
+              runbook_url: /runbooks/kubenodereadinessflapping
       - {alertname: KubeNodeReadinessFlapping, eval_time: 41m, exp_alerts: *KubeNodeReadinessFlapping}
       - {alertname: KubeNodeReadinessFlapping, eval_time: 55m, exp_alerts: *KubeNodeReadinessFlapping}
       - {alertname: KubeNodeReadinessFlapping, eval_time: 80m}
@@ -565,7 +698,10 @@ tests:
         eval_time: 18m
         exp_alerts: &KubeNodePressure
           - exp_labels: {condition: DiskPressure, node: node-1, severity: warning}
-            exp_annotations: {summary: "Node node-1 reports DiskPressure and may evict pods"}
+            exp_annotations:
+              summary: "Node node-1 reports DiskPressure and may evict pods"
+              description: "New pods avoid the node, and running ones may be stopped. Run `kubectl describe node node-1`, and find what uses up the resource."
+              runbook_url: /runbooks/kubenodepressure
       - {alertname: KubeNodePressure, eval_time: 30m, exp_alerts: *KubeNodePressure}
       - {alertname: KubeNodePressure, eval_time: 42m}
   - name: KubeNodeEviction
@@ -581,7 +717,10 @@ tests:
         eval_time: 21m
         exp_alerts: &KubeNodeEviction
           - exp_labels: {eviction_signal: memory.available, node: node-1, severity: info}
-            exp_annotations: {summary: "Node node-1 has evicted pods because of memory.available"}
+            exp_annotations:
+              summary: "Node node-1 has evicted pods because of memory.available"
+              description: "The evicted pods were stopped, and must start again elsewhere. Compare the requests in `kubectl describe node node-1` with what the pods use."
+              runbook_url: /runbooks/kubenodeeviction
       - {alertname: KubeNodeEviction, eval_time: 38m}
       - {alertname: KubeNodeEviction, eval_time: 41m, exp_alerts: *KubeNodeEviction}
       - {alertname: KubeNodeEviction, eval_time: 60m}
@@ -599,7 +738,10 @@ tests:
         eval_time: 23m
         exp_alerts: &KubeletTooManyPods
           - exp_labels: {node: node-1, severity: info}
-            exp_annotations: {summary: "Node node-1 runs 96% of the pods that it can run"}
+            exp_annotations:
+              summary: "Node node-1 runs 96% of the pods that it can run"
+              description: "At its limit, node-1 takes no more pods, even if it has CPU and memory left. Add a node."
+              runbook_url: /runbooks/kubelettoomanypods
       - {alertname: KubeletTooManyPods, eval_time: 35m, exp_alerts: *KubeletTooManyPods}
       - {alertname: KubeletTooManyPods, eval_time: 47m}
   - name: KubeletPlegDurationHigh
@@ -613,7 +755,10 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {instance: node-1, node: node-1, quantile: "0.99", severity: warning}
-            exp_annotations: {summary: "The container runtime of node node-1 takes 10s or more to list its containers"}
+            exp_annotations:
+              summary: "The container runtime of node node-1 takes 10s or more to list its containers"
+              description: "The node may soon become not ready. Check whether the disk or the CPU of node-1 is overloaded."
+              runbook_url: /runbooks/kubeletplegdurationhigh
       - {alertname: KubeletPlegDurationHigh, eval_time: 25m}
   - name: KubeletPodStartUpLatencyHigh
     input_series:
@@ -626,7 +771,10 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {node: node-1, severity: warning}
-            exp_annotations: {summary: "Pods on node node-1 take up to 1m 59s to start"}
+            exp_annotations:
+              summary: "Pods on node node-1 take up to 1m 59s to start"
+              description: "Rollouts and recoveries are slow. The events of new pods on node-1 show whether they wait for volumes or the network."
+              runbook_url: /runbooks/kubeletpodstartuplatencyhigh
       - {alertname: KubeletPodStartUpLatencyHigh, eval_time: 40m}
   - name: KubeletClientCertificateExpiration
     input_series:
@@ -637,7 +785,10 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {node: node-1, severity: warning}
-            exp_annotations: {summary: "The client certificate of the kubelet on node-1 expires in 1d 0h 0m 0s"}
+            exp_annotations:
+              summary: "The client certificate of the kubelet on node-1 expires in 1d 0h 0m 0s"
+              description: "The node then becomes not ready. Read the log of the kubelet on node-1, and look for pending requests with `kubectl get csr`."
+              runbook_url: /runbooks/kubeletclientcertificateexpiration
       - {alertname: KubeletClientCertificateExpiration, eval_time: 35m}
   - name: KubeletServerCertificateExpiration
     input_series:
@@ -648,7 +799,10 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {node: node-1, severity: warning}
-            exp_annotations: {summary: "The server certificate of the kubelet on node-1 expires in 1d 0h 0m 0s"}
+            exp_annotations:
+              summary: "The server certificate of the kubelet on node-1 expires in 1d 0h 0m 0s"
+              description: "`kubectl logs` and `kubectl exec` may then fail for its pods. Find the request of node-1 with `kubectl get csr`, and approve it."
+              runbook_url: /runbooks/kubeletservercertificateexpiration
       - {alertname: KubeletServerCertificateExpiration, eval_time: 35m}
   - name: KubeletClientCertificateRenewalErrors
     input_series:
@@ -659,7 +813,10 @@ tests:
         eval_time: 55m
         exp_alerts:
           - exp_labels: {node: node-1, severity: warning}
-            exp_annotations: {summary: "The kubelet on node-1 fails to renew its client certificate"}
+            exp_annotations:
+              summary: "The kubelet on node-1 fails to renew its client certificate"
+              description: "The node becomes not ready when the certificate expires. Read the log of the kubelet on node-1."
+              runbook_url: /runbooks/kubeletclientcertificaterenewalerrors
       - {alertname: KubeletClientCertificateRenewalErrors, eval_time: 70m}
   - name: KubeletServerCertificateRenewalErrors
     input_series:
@@ -670,7 +827,10 @@ tests:
         eval_time: 55m
         exp_alerts:
           - exp_labels: {node: node-1, severity: warning}
-            exp_annotations: {summary: "The kubelet on node-1 fails to renew its server certificate"}
+            exp_annotations:
+              summary: "The kubelet on node-1 fails to renew its server certificate"
+              description: "Without a valid certificate, `kubectl logs` and `kubectl exec` may fail for its pods. Find the request of node-1 with `kubectl get csr`, and approve it."
+              runbook_url: /runbooks/kubeletservercertificaterenewalerrors
       - {alertname: KubeletServerCertificateRenewalErrors, eval_time: 70m}
   - name: each pod has one workload
     input_series:

@@ -17,9 +17,12 @@ tests:
         eval_time: 38m
         exp_alerts: &NodeFilesystemAlmostOutOfSpace
           - exp_labels: {device: /dev/sda1, fstype: ext4, mountpoint: /, instance: node-1, job: node-exporter, node: node-1, severity: critical}
-            exp_annotations: {summary: "Node node-1: / has 2% of its space left"}
+            exp_annotations: &NodeFilesystemAlmostOutOfSpace-text
+              summary: "Node node-1: / has 2% of its space left"
+              description: "Writes fail when it is full, and the kubelet may evict pods before. Free space on /dev/sda1, for example by deleting unused images and old logs."
+              runbook_url: /runbooks/nodefilesystemalmostoutofspace
           - exp_labels: {device: /dev/sda1, fstype: ext4, mountpoint: /, instance: node-1, job: node-exporter, node: node-1, severity: warning}
-            exp_annotations: {summary: "Node node-1: / has 2% of its space left"}
+            exp_annotations: *NodeFilesystemAlmostOutOfSpace-text
       - {alertname: NodeFilesystemAlmostOutOfSpace, eval_time: 50m, exp_alerts: *NodeFilesystemAlmostOutOfSpace}
       - {alertname: NodeFilesystemAlmostOutOfSpace, eval_time: 62m}
   - name: NodeFilesystemSpaceFillingUp
@@ -36,7 +39,10 @@ tests:
         eval_time: 68m
         exp_alerts: &NodeFilesystemSpaceFillingUp
           - exp_labels: {device: /dev/sda1, fstype: ext4, mountpoint: /, instance: node-1, job: node-exporter, node: node-1, severity: warning}
-            exp_annotations: {summary: "Node node-1: / will be full within a day"}
+            exp_annotations:
+              summary: "Node node-1: / will be full within a day"
+              description: "Writes will then fail. Find what grows with `du -x /` on node-1."
+              runbook_url: /runbooks/nodefilesystemspacefillingup
       - {alertname: NodeFilesystemSpaceFillingUp, eval_time: 80m, exp_alerts: *NodeFilesystemSpaceFillingUp}
       - {alertname: NodeFilesystemSpaceFillingUp, eval_time: 92m}
   - name: NodeFilesystemAlmostOutOfFiles
@@ -53,7 +59,10 @@ tests:
         eval_time: 38m
         exp_alerts: &NodeFilesystemAlmostOutOfFiles
           - exp_labels: {device: /dev/sda1, fstype: ext4, mountpoint: /, instance: node-1, job: node-exporter, node: node-1, severity: warning}
-            exp_annotations: {summary: "Node node-1: / has 4% of its inodes left"}
+            exp_annotations:
+              summary: "Node node-1: / has 4% of its inodes left"
+              description: "Without inodes, no file can be created, even if there is space. Find the small files with `du -x --inodes /` on node-1."
+              runbook_url: /runbooks/nodefilesystemalmostoutoffiles
       - {alertname: NodeFilesystemAlmostOutOfFiles, eval_time: 50m, exp_alerts: *NodeFilesystemAlmostOutOfFiles}
       - {alertname: NodeFilesystemAlmostOutOfFiles, eval_time: 62m}
   - name: NodeMemoryHighUtilization
@@ -68,7 +77,10 @@ tests:
         eval_time: 23m
         exp_alerts: &NodeMemoryHighUtilization
           - exp_labels: {instance: node-1, job: node-exporter, node: node-1, severity: warning}
-            exp_annotations: {summary: "Node node-1 uses 91% of its memory"}
+            exp_annotations:
+              summary: "Node node-1 uses 91% of its memory"
+              description: "Pods may soon be evicted or killed. Move pods away from node-1, and set memory requests where they are missing."
+              runbook_url: /runbooks/nodememoryhighutilization
       - {alertname: NodeMemoryHighUtilization, eval_time: 35m, exp_alerts: *NodeMemoryHighUtilization}
       - {alertname: NodeMemoryHighUtilization, eval_time: 47m}
   - name: NodeSystemSaturation
@@ -83,7 +95,10 @@ tests:
         eval_time: 23m
         exp_alerts: &NodeSystemSaturation
           - exp_labels: {instance: node-1, job: node-exporter, node: node-1, severity: warning}
-            exp_annotations: {summary: "Node node-1 has a load of 3 for each CPU"}
+            exp_annotations:
+              summary: "Node node-1 has a load of 3 for each CPU"
+              description: "Processes wait, so that all pods of the node are slow. Check whether node-1 lacks CPU time or waits for a disk."
+              runbook_url: /runbooks/nodesystemsaturation
       - {alertname: NodeSystemSaturation, eval_time: 35m, exp_alerts: *NodeSystemSaturation}
       - {alertname: NodeSystemSaturation, eval_time: 47m}
   - name: NodeDiskIOSaturation
@@ -96,7 +111,10 @@ tests:
         eval_time: 38m
         exp_alerts: &NodeDiskIOSaturation
           - exp_labels: {device: sda, instance: node-1, job: node-exporter, node: node-1, severity: warning}
-            exp_annotations: {summary: "Node node-1: 11 requests wait for disk sda on average"}
+            exp_annotations:
+              summary: "Node node-1: 11 requests wait for disk sda on average"
+              description: "Everything that uses this disk is slow. Find the pod that reads or writes most on node-1."
+              runbook_url: /runbooks/nodediskiosaturation
       - {alertname: NodeDiskIOSaturation, eval_time: 50m, exp_alerts: *NodeDiskIOSaturation}
       - {alertname: NodeDiskIOSaturation, eval_time: 65m}
   - name: NodeNetworkErrors
@@ -115,7 +133,10 @@ tests:
         eval_time: 68m
         exp_alerts: &NodeNetworkErrors
           - exp_labels: {device: eth0, instance: node-1, job: node-exporter, node: node-1, severity: warning}
-            exp_annotations: {summary: "Node node-1: 2% of the packets of eth0 have errors"}
+            exp_annotations:
+              summary: "Node node-1: 2% of the packets of eth0 have errors"
+              description: "Connections of the node are slow or break. Check the cable, the driver and the MTU of eth0."
+              runbook_url: /runbooks/nodenetworkerrors
       - {alertname: NodeNetworkErrors, eval_time: 80m, exp_alerts: *NodeNetworkErrors}
       - {alertname: NodeNetworkErrors, eval_time: 95m}
   - name: NodeClockNotSynchronising
@@ -130,7 +151,10 @@ tests:
         eval_time: 18m
         exp_alerts: &NodeClockNotSynchronising
           - exp_labels: {instance: node-1, job: node-exporter, node: node-1, severity: warning}
-            exp_annotations: {summary: "The clock of node node-1 is not synchronised"}
+            exp_annotations:
+              summary: "The clock of node node-1 is not synchronised"
+              description: "The clock drifts, which makes timestamps and the checks of certificates wrong. Check chronyd or systemd-timesyncd on node-1."
+              runbook_url: /runbooks/nodeclocknotsynchronising
       - {alertname: NodeClockNotSynchronising, eval_time: 30m, exp_alerts: *NodeClockNotSynchronising}
       - {alertname: NodeClockNotSynchronising, eval_time: 42m}
   - name: NodeHighNumberConntrackEntriesUsed
@@ -145,7 +169,10 @@ tests:
         eval_time: 13m
         exp_alerts: &NodeHighNumberConntrackEntriesUsed
           - exp_labels: {instance: node-1, job: node-exporter, node: node-1, severity: warning}
-            exp_annotations: {summary: "Node node-1 uses 76% of its connection tracking entries"}
+            exp_annotations:
+              summary: "Node node-1 uses 76% of its connection tracking entries"
+              description: "When the table is full, new connections fail. Raise net.netfilter.nf_conntrack_max on node-1."
+              runbook_url: /runbooks/nodehighnumberconntrackentriesused
       - {alertname: NodeHighNumberConntrackEntriesUsed, eval_time: 25m, exp_alerts: *NodeHighNumberConntrackEntriesUsed}
       - {alertname: NodeHighNumberConntrackEntriesUsed, eval_time: 37m}
   - name: NodeFileDescriptorLimit
@@ -160,7 +187,10 @@ tests:
         eval_time: 23m
         exp_alerts: &NodeFileDescriptorLimit
           - exp_labels: {instance: node-1, job: node-exporter, node: node-1, severity: critical}
-            exp_annotations: {summary: "Node node-1 uses 91% of its file descriptors"}
+            exp_annotations:
+              summary: "Node node-1 uses 91% of its file descriptors"
+              description: "At the limit, no process can open a file or a connection. Find the process on node-1 that has the most open files."
+              runbook_url: /runbooks/nodefiledescriptorlimit
       - {alertname: NodeFileDescriptorLimit, eval_time: 35m, exp_alerts: *NodeFileDescriptorLimit}
       - {alertname: NodeFileDescriptorLimit, eval_time: 47m}
   - name: two exporters on a node count it once

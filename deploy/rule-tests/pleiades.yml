@@ -11,32 +11,137 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {instance: "10.0.0.1:9090", job: pleiades, pod: ingester-0, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "ingester-0 of Pleiades does not answer scrapes"}
+            exp_annotations:
+              summary: "ingester-0 of Pleiades does not answer scrapes"
+              description: "Another failure in the same role may interrupt queries or alerts. Read the events and the log of ingester-0."
+              runbook_url: /runbooks/pleiadesmemberdown
       - {alertname: PleiadesMemberDown, eval_time: 25m}
+  - name: a member is Pending after a drain, without kube-state-metrics
+    input_series:
+      # The leader changes while the alert is pending. The ingester gets an address after 12 minutes.
+      - {series: 'pleiades_discoverer_member_missing{job="pleiades", namespace="pleiades", pod="discoverer-0", member="ingester-2", role="ingester"}', values: _ 1x2 stale}
+      - {series: 'pleiades_discoverer_member_missing{job="pleiades", namespace="pleiades", pod="discoverer-1", member="ingester-2", role="ingester"}', values: _x5 1x8 stale}
+      - {series: 'up{job="pleiades", namespace="pleiades", pod="ingester-2"}', values: 1 stale _x10 0 1x3}
+      # A member with an address is only down, the leader soon forgets a querier, and plain machines have no pods.
+      - {series: 'pleiades_discoverer_member_missing{job="pleiades", namespace="pleiades", pod="discoverer-0", member="ingester-1", role="ingester"}', values: 1x15}
+      - {series: 'up{job="pleiades", namespace="pleiades", pod="ingester-1"}', values: 0x15}
+      - {series: 'pleiades_discoverer_member_missing{job="pleiades", namespace="pleiades", pod="discoverer-0", member="querier-7d9c5b6f4-x2x9k", role="querier"}', values: 1x15}
+      - {series: 'pleiades_discoverer_member_missing{job="pleiades", pod="a:9091", member="ingester-0", role="ingester"}', values: 1x15}
+    alert_rule_test:
+      - {alertname: PleiadesMemberPending, eval_time: 5m}
+      - alertname: PleiadesMemberPending
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {pod: ingester-2, namespace: pleiades, severity: warning}
+            exp_annotations:
+              summary: "ingester-2 of Pleiades is Pending, or its pod is gone"
+              description: "Pleiades runs without this member. `kubectl -n pleiades describe pod ingester-2` shows what it waits for. After a drain, its volume may be bound to the drained node."
+              runbook_url: /runbooks/pleiadesmemberpending
+      - {alertname: PleiadesMemberPending, eval_time: 12m}
+  - name: kube-state-metrics also knows pods that were never members
+    input_series:
+      - {series: 'up{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 1x15}
+      - {series: 'up{job="pleiades", namespace="pleiades", pod="querier-7d9c5b6f4-x2x9k"}', values: 1x15}
+      - {series: 'up{job="pleiades", namespace="pleiades", pod="certificates"}', values: 1x15}
+      - {series: 'pleiades_discoverer_member_missing{job="pleiades", namespace="pleiades", pod="discoverer-0", member="ingester-2", role="ingester"}', values: 1x10 stale}
+      - {series: 'kube_pod_status_phase{namespace="pleiades", pod="ingester-2", phase="Pending", job="kube-state-metrics", instance="10.0.0.1:8080"}', values: _x3 1x7 0x4}
+      - {series: 'kube_pod_status_phase{namespace="pleiades", pod="querier-5f6b8c7d9-b4k7q", phase="Pending", job="kube-state-metrics", instance="10.0.0.1:8080"}', values: 1x10 0x4}
+      # kube-state-metrics is replaced.
+      - {series: 'kube_pod_status_phase{namespace="pleiades", pod="ingester-3", phase="Pending", job="kube-state-metrics", instance="10.0.0.1:8080"}', values: 1x2 stale}
+      - {series: 'kube_pod_status_phase{namespace="pleiades", pod="ingester-3", phase="Pending", job="kube-state-metrics", instance="10.0.0.2:8080"}', values: _x4 1x6 0x4}
+      # These pods are not part of Pleiades.
+      - {series: 'kube_pod_status_phase{namespace="pleiades", pod="loki-ingester-0", phase="Pending", job="kube-state-metrics", instance="10.0.0.1:8080"}', values: 1x15}
+      - {series: 'kube_pod_status_phase{namespace="pleiades", pod="grafana", phase="Pending", job="kube-state-metrics", instance="10.0.0.1:8080"}', values: 1x15}
+      - {series: 'kube_pod_status_phase{namespace="mimir", pod="ingester-1", phase="Pending", job="kube-state-metrics", instance="10.0.0.1:8080"}', values: 1x15}
+    alert_rule_test:
+      - {alertname: PleiadesMemberPending, eval_time: 4m}
+      - alertname: PleiadesMemberPending
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {pod: ingester-2, namespace: pleiades, severity: warning}
+            exp_annotations:
+              summary: "ingester-2 of Pleiades is Pending"
+              description: "Pleiades runs without this member. `kubectl -n pleiades describe pod ingester-2` shows what it waits for. After a drain, its volume may be bound to the drained node."
+              runbook_url: /runbooks/pleiadesmemberpending
+          - exp_labels: {pod: ingester-3, namespace: pleiades, severity: warning}
+            exp_annotations:
+              summary: "ingester-3 of Pleiades is Pending"
+              description: "Pleiades runs without this member. `kubectl -n pleiades describe pod ingester-3` shows what it waits for. After a drain, its volume may be bound to the drained node."
+              runbook_url: /runbooks/pleiadesmemberpending
+          - exp_labels: {pod: querier-5f6b8c7d9-b4k7q, namespace: pleiades, severity: warning}
+            exp_annotations:
+              summary: "querier-5f6b8c7d9-b4k7q of Pleiades is Pending"
+              description: "Pleiades runs without this member. `kubectl -n pleiades describe pod querier-5f6b8c7d9-b4k7q` shows what it waits for. After a drain, its volume may be bound to the drained node."
+              runbook_url: /runbooks/pleiadesmemberpending
+      - {alertname: PleiadesMemberPending, eval_time: 14m}
   - name: PleiadesIngesterMissing
     input_series:
-      - {series: 'pleiades_discoverer_missing_ingesters{job="pleiades", namespace="pleiades"}', values: 1x20 0x9}
+      # The leader changes while the alert is pending. The shards then move, and at last the ingester returns.
+      - {series: 'pleiades_discoverer_member_missing{job="pleiades", namespace="pleiades", pod="discoverer-0", member="ingester-2", role="ingester"}', values: 1x8 stale}
+      - {series: 'pleiades_discoverer_member_missing{job="pleiades", namespace="pleiades", pod="discoverer-1", member="ingester-2", role="ingester"}', values: _x11 1x9 stale}
+      - {series: 'pleiades_discoverer_member_missing{job="pleiades", namespace="pleiades", pod="discoverer-1", member="ruler-0", role="ruler"}', values: 1x25}
+      - {series: 'pleiades_ingester_disk_full{job="pleiades", namespace="pleiades", pod="ingester-2"}', values: 0x11 1 0x12}
+      - {series: 'pleiades_discoverer_missing_ingesters{job="pleiades", namespace="pleiades", pod="discoverer-1"}', values: 1x20 0x4}
+      - {series: 'pleiades_discoverer_replication_factor{job="pleiades", namespace="pleiades", pod="discoverer-1"}', values: 2x25}
+      - {series: 'pleiades_discoverer_underreplicated_shards{job="pleiades", namespace="pleiades", pod="discoverer-0"}', values: 43690x8 0x16}
+      - {series: 'pleiades_discoverer_underreplicated_shards{job="pleiades", namespace="pleiades", pod="discoverer-1"}', values: 0x10 43690x3 0x10}
     alert_rule_test:
       - {alertname: PleiadesIngesterMissing, eval_time: 9m}
       - alertname: PleiadesIngesterMissing
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {member: ingester-2, namespace: pleiades, severity: critical}
+            exp_annotations:
+              summary: "ingester-2 of Pleiades sends no heartbeats, and did not leave the cluster"
+              description: "43690 shards have too few copies, so do not stop another ingester. Bring ingester-2 back. After a drain, its volume may be bound to the drained node."
+              runbook_url: /runbooks/pleiadesingestermissing
+      - alertname: PleiadesIngesterMissing
+        eval_time: 12m
+        exp_alerts:
+          - exp_labels: {member: ingester-2, namespace: pleiades, severity: critical}
+            exp_annotations:
+              summary: "ingester-2 of Pleiades sends no heartbeats, and did not leave the cluster"
+              description: "43690 shards have too few copies, so do not stop another ingester. Expand its volume, which is full."
+              runbook_url: /runbooks/pleiadesingestermissing
+      - alertname: PleiadesIngesterMissing
         eval_time: 20m
         exp_alerts:
-          - exp_labels: {namespace: pleiades, severity: critical}
-            exp_annotations: {summary: "1 ingesters of Pleiades are unreachable and did not leave the cluster. They may have the only copy of some samples"}
-      - {alertname: PleiadesIngesterMissing, eval_time: 30m}
+          - exp_labels: {member: ingester-2, namespace: pleiades, severity: critical}
+            exp_annotations:
+              summary: "ingester-2 of Pleiades sends no heartbeats, and did not leave the cluster"
+              description: "Other ingesters have taken over its shards. Bring ingester-2 back. After a drain, its volume may be bound to the drained node."
+              runbook_url: /runbooks/pleiadesingestermissing
+      - {alertname: PleiadesIngesterMissing, eval_time: 21m}
   - name: two clusters are told apart
     input_series:
-      - {series: 'pleiades_discoverer_missing_ingesters{job="pleiades", namespace="pleiades", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 1x10}
+      # This cluster has no leader.
+      - {series: 'pleiades_discoverer_missing_ingesters{job="pleiades", namespace="pleiades", pod="discoverer-0"}', values: 1x10}
+      - {series: 'pleiades_discoverer_replication_factor{job="pleiades", namespace="pleiades", pod="discoverer-0"}', values: 2x10}
+      - {series: 'pleiades_discoverer_underreplicated_shards{job="pleiades", namespace="pleiades", pod="discoverer-0"}', values: 0x10}
       # A configuration of one's own may give the job another name.
-      - {series: 'pleiades_discoverer_missing_ingesters{job="monitoring", namespace="staging", component="discoverer", instance="discoverer-0", pod="discoverer-0"}', values: 2x10}
+      - {series: 'pleiades_discoverer_missing_ingesters{job="monitoring", namespace="staging", pod="discoverer-0"}', values: 2x10}
+      - {series: 'pleiades_discoverer_replication_factor{job="monitoring", namespace="staging", pod="discoverer-0"}', values: 2x10}
+      - {series: 'pleiades_discoverer_member_missing{job="monitoring", namespace="staging", pod="discoverer-0", member="ingester-0", role="ingester"}', values: 1x10}
+      - {series: 'pleiades_discoverer_member_missing{job="monitoring", namespace="staging", pod="discoverer-0", member="ingester-1", role="ingester"}', values: 1x10}
     alert_rule_test:
       - alertname: PleiadesIngesterMissing
         eval_time: 10m
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: critical}
-            exp_annotations: {summary: "1 ingesters of Pleiades are unreachable and did not leave the cluster. They may have the only copy of some samples"}
-          - exp_labels: {namespace: staging, severity: critical}
-            exp_annotations: {summary: "2 ingesters of Pleiades are unreachable and did not leave the cluster. They may have the only copy of some samples"}
+            exp_annotations:
+              summary: "An ingester of Pleiades sends no heartbeats, and did not leave the cluster"
+              description: "Some shards may have too few copies, so do not stop another ingester. Bring the ingester back. After a drain, its volume may be bound to the drained node."
+              runbook_url: /runbooks/pleiadesingestermissing
+          - exp_labels: {member: ingester-0, namespace: staging, severity: critical}
+            exp_annotations:
+              summary: "ingester-0 of Pleiades sends no heartbeats, and did not leave the cluster"
+              description: "At least as many ingesters are missing as each sample has copies, so that queries may be incomplete. Bring ingester-0 back. After a drain, its volume may be bound to the drained node."
+              runbook_url: /runbooks/pleiadesingestermissing
+          - exp_labels: {member: ingester-1, namespace: staging, severity: critical}
+            exp_annotations:
+              summary: "ingester-1 of Pleiades sends no heartbeats, and did not leave the cluster"
+              description: "At least as many ingesters are missing as each sample has copies, so that queries may be incomplete. Bring ingester-1 back. After a drain, its volume may be bound to the drained node."
+              runbook_url: /runbooks/pleiadesingestermissing
   - name: PleiadesNoLeader
     input_series:
       - {series: 'pleiades_discoverer_leader{pod="discoverer-0", job="pleiades", namespace="pleiades"}', values: 0x11 1x9}
@@ -47,7 +152,10 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: critical}
-            exp_annotations: {summary: "The discoverers of Pleiades have no leader. Targets and configuration do not change"}
+            exp_annotations: &PleiadesNoLeader-text
+              summary: "The discoverers of Pleiades have no leader"
+              description: "Scrapes, queries and alerts continue, but targets and configuration do not change. Start the discoverers that are down, and check that they reach each other."
+              runbook_url: /runbooks/pleiadesnoleader
       - {alertname: PleiadesNoLeader, eval_time: 21m}
   - name: all discoverers are down
     input_series:
@@ -59,7 +167,7 @@ tests:
         eval_time: 13m
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: critical}
-            exp_annotations: {summary: "The discoverers of Pleiades have no leader. Targets and configuration do not change"}
+            exp_annotations: *PleiadesNoLeader-text
       - {alertname: PleiadesNoLeader, eval_time: 23m}
   - name: PleiadesSamplesLackCopies
     input_series:
@@ -70,7 +178,10 @@ tests:
         eval_time: 40m
         exp_alerts:
           - exp_labels: {job: pleiades, pod: ingester-0, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "ingester-0 lacks samples of 7 shards. Do not stop another ingester"}
+            exp_annotations:
+              summary: "ingester-0 lacks samples of 7 shards"
+              description: "These samples have too few copies, so do not stop another ingester. The log of ingester-0 shows why it has not copied them."
+              runbook_url: /runbooks/pleiadessampleslackcopies
       - {alertname: PleiadesSamplesLackCopies, eval_time: 50m}
   - name: PleiadesCopiesShareZone
     input_series:
@@ -81,7 +192,10 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "The copies of 7 shards of Pleiades share a zone, although there are enough zones"}
+            exp_annotations: &PleiadesCopiesShareZone-text
+              summary: "The copies of 7 shards of Pleiades share a zone, although there are enough zones"
+              description: "The failure of that zone would make queries incomplete. Start the ingesters that `pleiades ring` shows as unhealthy."
+              runbook_url: /runbooks/pleiadescopiessharezone
       - {alertname: PleiadesCopiesShareZone, eval_time: 35m}
   - name: alerts of the leader survive an election
     input_series:
@@ -94,12 +208,15 @@ tests:
         eval_time: 21m
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "The copies of 7 shards of Pleiades share a zone, although there are enough zones"}
+            exp_annotations: *PleiadesCopiesShareZone-text
       - alertname: PleiadesClockWrong
         eval_time: 21m
         exp_alerts:
           - exp_labels: {member: ruler-1, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "The clock of ruler-1 differs from that of most members by 1m 30s"}
+            exp_annotations: &PleiadesClockWrong-text
+              summary: "The clock of ruler-1 differs from that of most members by 1m 30s"
+              description: "Samples may get wrong times or be rejected. Check chronyd or systemd-timesyncd on the machine of ruler-1."
+              runbook_url: /runbooks/pleiadesclockwrong
   - name: PleiadesReplicationFactorDiffers
     input_series:
       # The leader changes while the alert is pending, and again while it fires.
@@ -115,7 +232,10 @@ tests:
         eval_time: 15m
         exp_alerts: &PleiadesReplicationFactorDiffers
           - exp_labels: {namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "Pleiades does not use the declared replication factor 3"}
+            exp_annotations:
+              summary: "Pleiades does not use the declared replication factor 3"
+              description: "Samples may have another number of copies than you expect. The log of the leading discoverer shows the cause."
+              runbook_url: /runbooks/pleiadesreplicationfactordiffers
       - {alertname: PleiadesReplicationFactorDiffers, eval_time: 21m, exp_alerts: *PleiadesReplicationFactorDiffers}
       - {alertname: PleiadesReplicationFactorDiffers, eval_time: 30m, exp_alerts: *PleiadesReplicationFactorDiffers}
       - {alertname: PleiadesReplicationFactorDiffers, eval_time: 31m}
@@ -129,7 +249,10 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "The declared replication factor of Pleiades is invalid"}
+            exp_annotations:
+              summary: "The declared replication factor of Pleiades is invalid"
+              description: "Samples may have another number of copies than you expect. The log of the leading discoverer shows the cause."
+              runbook_url: /runbooks/pleiadesreplicationfactordiffers
       - {alertname: PleiadesReplicationFactorDiffers, eval_time: 35m}
   - name: PleiadesRepairFailing
     input_series:
@@ -141,10 +264,56 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {job: pleiades, pod: ingester-0, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "ingester-0 fails to copy the samples that it lacks"}
+            exp_annotations:
+              summary: "ingester-0 fails to copy the samples that it lacks"
+              description: "These samples have too few copies, so do not stop another ingester. The log of ingester-0 shows the error."
+              runbook_url: /runbooks/pleiadesrepairfailing
       - {alertname: PleiadesRepairFailing, eval_time: 35m}
+  - name: a full volume raises no other alert about storage
+    input_series:
+      # The volume has a little room in minute 8, and is expanded after 20 minutes.
+      - {series: 'pleiades_ingester_disk_full{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 0 1x6 0 1x11 0x19}
+      - {series: 'pleiades_ingester_append_failures_total{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 0+1x21 21x18}
+      - {series: 'pleiades_ingester_storage_failures_total{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 0+1x21 21x18}
+      - {series: 'pleiades_ingester_damaged{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 0x40}
+    alert_rule_test:
+      - {alertname: PleiadesDiskFull, eval_time: 1m}
+      - alertname: PleiadesDiskFull
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {job: pleiades, pod: ingester-0, namespace: pleiades, severity: critical}
+            exp_annotations: &PleiadesDiskFull-text
+              summary: "The volume of ingester-0 is full"
+              description: "The ingester stores no samples, and the other volumes may be almost as full. Expand the volume: ingester-0 then resumes by itself."
+              runbook_url: /runbooks/pleiadesdiskfull
+      - alertname: PleiadesDiskFull
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {job: pleiades, pod: ingester-0, namespace: pleiades, severity: critical}
+            exp_annotations: *PleiadesDiskFull-text
+      - {alertname: PleiadesDiskFull, eval_time: 26m}
+      - {alertname: PleiadesAppendFailures, eval_time: 9m}
+      - {alertname: PleiadesAppendFailures, eval_time: 20m}
+      - {alertname: PleiadesAppendFailures, eval_time: 24m}
+      - {alertname: PleiadesStorageFailures, eval_time: 20m}
+      - {alertname: PleiadesStorageFailures, eval_time: 34m}
+  - name: damage is reported on a full volume, too
+    input_series:
+      - {series: 'pleiades_ingester_disk_full{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 1x15}
+      - {series: 'pleiades_ingester_damaged{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 1x15}
+    alert_rule_test:
+      - alertname: PleiadesStorageFailures
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {job: pleiades, pod: ingester-0, namespace: pleiades, severity: warning}
+            exp_annotations: &PleiadesStorageFailures-text
+              summary: "The database of ingester-0 has errors"
+              description: "Samples on this disk may be damaged, and must then be copied from other ingesters. Read the log of ingester-0, and check its disk."
+              runbook_url: /runbooks/pleiadesstoragefailures
   - name: PleiadesAppendFailures
     input_series:
+      - {series: 'pleiades_ingester_disk_full{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 0x21}
+      - {series: 'pleiades_ingester_disk_full{job="pleiades", namespace="pleiades", pod="ingester-1"}', values: 1x21}
       - {series: 'pleiades_ingester_append_failures_total{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 0+1x11 11+0x9}
     alert_rule_test:
       - {alertname: PleiadesAppendFailures, eval_time: 0m}
@@ -152,7 +321,10 @@ tests:
         eval_time: 11m
         exp_alerts:
           - exp_labels: {job: pleiades, pod: ingester-0, namespace: pleiades, severity: critical}
-            exp_annotations: {summary: "ingester-0 cannot store samples. Its disk may be full"}
+            exp_annotations:
+              summary: "ingester-0 cannot store samples, because writes to its disk fail"
+              description: "New samples have one copy less until the disk works again. The log of ingester-0 shows the error."
+              runbook_url: /runbooks/pleiadesappendfailures
       - {alertname: PleiadesAppendFailures, eval_time: 21m}
   - name: PleiadesStorageFailures
     input_series:
@@ -164,18 +336,23 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {job: pleiades, pod: ingester-0, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "The database of ingester-0 has errors"}
+            exp_annotations: *PleiadesStorageFailures-text
       - {alertname: PleiadesStorageFailures, eval_time: 45m}
   - name: PleiadesCertificateExpiring
     input_series:
-      - {series: 'pleiades_certificate_expiry_timestamp_seconds{purpose="web", subject="CN=a", job="pleiades", namespace="pleiades"}', values: 2505600+0x370 31536000}
+      # The first querier gets the new certificate earlier.
+      - {series: 'pleiades_certificate_expiry_timestamp_seconds{job="pleiades", namespace="pleiades", pod="querier-0", purpose="web", subject="CN=a"}', values: 2505600x100 31536000x270}
+      - {series: 'pleiades_certificate_expiry_timestamp_seconds{job="pleiades", namespace="pleiades", pod="querier-1", purpose="web", subject="CN=a"}', values: 2505600x370 31536000}
     alert_rule_test:
       - {alertname: PleiadesCertificateExpiring, eval_time: 5h}
       - alertname: PleiadesCertificateExpiring
         eval_time: 370m
         exp_alerts:
           - exp_labels: {purpose: web, subject: CN=a, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "The web certificate CN=a expires at 1970-01-30 00:00:00 +0000 UTC"}
+            exp_annotations:
+              summary: "The web certificate CN=a expires at 1970-01-30 00:00:00 +0000 UTC"
+              description: "Connections that use it will then fail. Replace the file on querier-1, and on all other members that have it. No restart is needed."
+              runbook_url: /runbooks/pleiadescertificateexpiring
       - {alertname: PleiadesCertificateExpiring, eval_time: 371m}
   - name: PleiadesClockWrong
     input_series:
@@ -186,7 +363,7 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {member: ruler-1, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "The clock of ruler-1 differs from that of most members by 1m 30s"}
+            exp_annotations: *PleiadesClockWrong-text
       - {alertname: PleiadesClockWrong, eval_time: 15m}
   - name: PleiadesDeletionDelayed
     input_series:
@@ -198,7 +375,10 @@ tests:
         eval_time: 5m
         exp_alerts:
           - exp_labels: {instance: "a:9090", job: pleiades, pod: ingester-0, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "ingester-0 will delete its oldest 30d 0h 0m 0s of samples at 1970-01-02 00:01:00 +0000 UTC"}
+            exp_annotations:
+              summary: "ingester-0 will delete its oldest 30d 0h 0m 0s of samples at 1970-01-02 00:01:00 +0000 UTC"
+              description: "The deletion cannot be undone. If the samples should stay, correct the retention or the clock of ingester-0 before then."
+              runbook_url: /runbooks/pleiadesdeletiondelayed
       - {alertname: PleiadesDeletionDelayed, eval_time: 7m}
   - name: PleiadesSeriesRefused
     input_series:
@@ -209,7 +389,10 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {pod: ingester-0, reason: series, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "ingester-0 rejects new series because of the limit series"}
+            exp_annotations:
+              summary: "ingester-0 rejects new series because of the limit series"
+              description: "The samples of new series are lost. Find the job that creates them with `topk(10, sum by (job) (scrape_series_added))`, or raise the limit."
+              runbook_url: /runbooks/pleiadesseriesrefused
       - {alertname: PleiadesSeriesRefused, eval_time: 30m}
   - name: PleiadesScrapesLate
     input_series:
@@ -221,31 +404,52 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {job: pleiades, pod: ingester-0, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "ingester-0 starts 2% of its scrapes late. It may lack CPU time"}
+            exp_annotations:
+              summary: "ingester-0 starts 2% of its scrapes late"
+              description: "Samples are unevenly spaced, and some may be missing. Give ingester-0 more CPU time, or add an ingester."
+              runbook_url: /runbooks/pleiadesscrapeslate
       - {alertname: PleiadesScrapesLate, eval_time: 35m}
   - name: PleiadesUnbalanced
     input_series:
-      - {series: 'pleiades_ingester_active_series{pod="ingester-0", job="pleiades", namespace="pleiades"}', values: 400000x70 300000x9}
-      - {series: 'pleiades_ingester_active_series{pod="ingester-1", job="pleiades", namespace="pleiades"}', values: 100000x80}
+      # The large target moves to another ingester.
+      - {series: 'pleiades_ingester_active_series{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 400000x30 100000x49}
+      - {series: 'pleiades_ingester_active_series{job="pleiades", namespace="pleiades", pod="ingester-1"}', values: 100000x30 400000x39 300000x9}
     alert_rule_test:
       - {alertname: PleiadesUnbalanced, eval_time: 59m}
       - alertname: PleiadesUnbalanced
         eval_time: 70m
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: info}
-            exp_annotations: {summary: "One ingester of Pleiades has 1.6 times as many series as the average"}
+            exp_annotations:
+              summary: "ingester-1 of Pleiades has 1.6 times as many series as the average ingester"
+              description: "This ingester will run out of memory or space before the others. Look for a target with very many series: `topk(10, scrape_samples_scraped)`."
+              runbook_url: /runbooks/pleiadesunbalanced
       - {alertname: PleiadesUnbalanced, eval_time: 80m}
   - name: PleiadesQueriesIncomplete
     input_series:
       - {series: 'pleiades_querier_queries_total{outcome="Partial", job="pleiades", namespace="pleiades"}', values: 0+1x15 15+0x9}
       - {series: 'pleiades_querier_queries_total{outcome="Success", job="pleiades", namespace="pleiades"}', values: 0+9x25}
+      - {series: 'pleiades_discoverer_member_missing{job="pleiades", namespace="pleiades", pod="discoverer-0", member="ingester-2", role="ingester"}', values: 1x10 stale}
+      - {series: 'pleiades_discoverer_member_missing{job="pleiades", namespace="pleiades", pod="discoverer-0", member="ingester-0", role="ingester"}', values: 1x10 stale}
+      - {series: 'pleiades_discoverer_member_missing{job="pleiades", namespace="staging", pod="discoverer-0", member="ingester-1", role="ingester"}', values: 1x25}
     alert_rule_test:
       - {alertname: PleiadesQueriesIncomplete, eval_time: 4m}
+      - alertname: PleiadesQueriesIncomplete
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {namespace: pleiades, severity: warning}
+            exp_annotations:
+              summary: "Query results of Pleiades are incomplete"
+              description: "Dashboards lack samples, and some rules wait. Bring back ingester-0, ingester-2."
+              runbook_url: /runbooks/pleiadesqueriesincomplete
       - alertname: PleiadesQueriesIncomplete
         eval_time: 15m
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "Query results of Pleiades are incomplete"}
+            exp_annotations:
+              summary: "Query results of Pleiades are incomplete"
+              description: "Dashboards lack samples, and some rules wait. The warning in the result of a query says what is missing."
+              runbook_url: /runbooks/pleiadesqueriesincomplete
       - {alertname: PleiadesQueriesIncomplete, eval_time: 25m}
   - name: PleiadesConfigReloadFailed
     input_series:
@@ -256,7 +460,10 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: pleiades, pod: ruler-0, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "ruler-0 rejects the configuration of Pleiades and uses the last valid one"}
+            exp_annotations:
+              summary: "ruler-0 rejects the configuration of Pleiades and uses the last valid one"
+              description: "Changes of targets and rules have no effect until the error is corrected. The log of ruler-0 shows the error."
+              runbook_url: /runbooks/pleiadesconfigreloadfailed
       - {alertname: PleiadesConfigReloadFailed, eval_time: 30m}
   - name: PleiadesCustomResourceInvalid
     input_series:
@@ -327,25 +534,38 @@ tests:
       - {alertname: PleiadesCustomResourcesSkipped, eval_time: 11m}
   - name: PleiadesRuleEvaluationFailures
     input_series:
-      - {series: 'prometheus_rule_evaluation_failures_total{job="pleiades", namespace="pleiades", pod="ruler-0", instance="10.0.0.2:9090"}', values: 0+1x15 15+0x9}
+      - {series: 'prometheus_rule_evaluation_failures_total{job="pleiades", namespace="pleiades", pod="ruler-0", instance="10.0.0.2:9090", rule_group="/etc/pleiades/shop.rules.yml;cart"}', values: 0+1x15 15+0x9}
     alert_rule_test:
       - {alertname: PleiadesRuleEvaluationFailures, eval_time: 4m}
       - alertname: PleiadesRuleEvaluationFailures
         eval_time: 15m
         exp_alerts:
-          - exp_labels: {instance: "10.0.0.2:9090", job: pleiades, pod: ruler-0, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "ruler-0 failed to evaluate 5 rules"}
+          - exp_labels: {instance: "10.0.0.2:9090", job: pleiades, pod: ruler-0, rule_group: "/etc/pleiades/shop.rules.yml;cart", namespace: pleiades, severity: warning}
+            exp_annotations:
+              summary: "ruler-0 fails to evaluate rules of the group cart"
+              description: "The failing rules record nothing, and their alerts cannot fire. The Alerts page shows the error of each rule in /etc/pleiades/shop.rules.yml."
+              runbook_url: /runbooks/pleiadesruleevaluationfailures
       - {alertname: PleiadesRuleEvaluationFailures, eval_time: 25m}
   - name: PleiadesRulesLate
     input_series:
-      - {series: 'prometheus_rule_group_iterations_missed_total{job="pleiades", namespace="pleiades", pod="ruler-0"}', values: 0+1x25 25+0x9}
+      - {series: 'prometheus_rule_group_iterations_missed_total{job="pleiades", namespace="pleiades", pod="ruler-0", rule_group="/etc/pleiades/shop.rules.yml;cart"}', values: 0+1x25 25x9}
+      - {series: 'prometheus_rule_group_iterations_missed_total{job="pleiades", namespace="pleiades", pod="ruler-0", rule_group="/etc/pleiades/shop.rules.yml;till"}', values: 0+1x25 25x9}
+      - {series: 'prometheus_rule_group_iterations_missed_total{job="pleiades", namespace="pleiades", pod="ruler-0", rule_group="/etc/pleiades/shop.rules.yml;stock"}', values: 3x35}
     alert_rule_test:
       - {alertname: PleiadesRulesLate, eval_time: 14m}
       - alertname: PleiadesRulesLate
         eval_time: 25m
         exp_alerts:
-          - exp_labels: {job: pleiades, pod: ruler-0, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "ruler-0 skips rule evaluations because they take too long"}
+          - exp_labels: {job: pleiades, pod: ruler-0, rule_group: "/etc/pleiades/shop.rules.yml;cart", namespace: pleiades, severity: warning}
+            exp_annotations:
+              summary: "ruler-0 skips evaluations of the rule group cart because they take too long"
+              description: "Recorded series have gaps, and alerts are late. Split the group in /etc/pleiades/shop.rules.yml, or raise its interval."
+              runbook_url: /runbooks/pleiadesruleslate
+          - exp_labels: {job: pleiades, pod: ruler-0, rule_group: "/etc/pleiades/shop.rules.yml;till", namespace: pleiades, severity: warning}
+            exp_annotations:
+              summary: "ruler-0 skips evaluations of the rule group till because they take too long"
+              description: "Recorded series have gaps, and alerts are late. Split the group in /etc/pleiades/shop.rules.yml, or raise its interval."
+              runbook_url: /runbooks/pleiadesruleslate
       - {alertname: PleiadesRulesLate, eval_time: 35m}
   - name: PleiadesNoAlertmanager
     input_series:
@@ -356,7 +576,10 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "No Alertmanager is configured or discovered: nobody receives alerts"}
+            exp_annotations:
+              summary: "No Alertmanager is configured or discovered"
+              description: "Nobody receives alerts. Start an Alertmanager, and check the section `alerting` of the configuration."
+              runbook_url: /runbooks/pleiadesnoalertmanager
       - {alertname: PleiadesNoAlertmanager, eval_time: 30m}
   - name: PleiadesNotificationsFailing
     input_series:
@@ -368,7 +591,10 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {alertmanager: "http://alertmanager:9093", job: pleiades, pod: ruler-0, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "ruler-0 fails to send alerts to http://alertmanager:9093"}
+            exp_annotations:
+              summary: "ruler-0 fails to send alerts to http://alertmanager:9093"
+              description: "Alerts are late or lost, unless another Alertmanager gets them. The log of ruler-0 shows the error."
+              runbook_url: /runbooks/pleiadesnotificationsfailing
       - {alertname: PleiadesNotificationsFailing, eval_time: 35m}
   - name: PleiadesHaPairSilent
     input_series:
@@ -383,7 +609,10 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {pair: east, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "No replica of the HA pair east has pushed for 20m 0s"}
+            exp_annotations:
+              summary: "No replica of the HA pair east has pushed for 20m 0s"
+              description: "Its samples are missing, and a Prometheus keeps unsent ones for only about two hours. Read the logs of the senders of east."
+              runbook_url: /runbooks/pleiadeshapairsilent
       - {alertname: PleiadesHaPairSilent, eval_time: 35m}
   - name: PleiadesHaPairThirdReplica
     input_series:
@@ -396,7 +625,10 @@ tests:
         eval_time: 35m
         exp_alerts:
           - exp_labels: {pair: east, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "3 senders push as the HA pair east, and the samples of only one are stored"}
+            exp_annotations:
+              summary: "3 senders push as the HA pair east, and the samples of only one are stored"
+              description: "If the senders scrape different targets, samples are lost. The Cluster page lists the senders of east: give each pair an external label of its own."
+              runbook_url: /runbooks/pleiadeshapairthirdreplica
       - {alertname: PleiadesHaPairThirdReplica, eval_time: 45m}
   - name: PleiadesTeamNearSeriesLimit
     input_series:
@@ -411,7 +643,10 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {team: shop, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "The team shop has 85% of the series that it may have"}
+            exp_annotations:
+              summary: "The team shop has 85% of the series that it may have"
+              description: "At the limit, new series are rejected. The Cardinality page shows the largest metrics of shop: drop some, or raise its limits.series."
+              runbook_url: /runbooks/pleiadesteamnearserieslimit
       - {alertname: PleiadesTeamNearSeriesLimit, eval_time: 25m}
   - name: PleiadesTeamSeriesRefused
     input_series:
@@ -423,18 +658,25 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {team: shop, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "The team shop is at its limit of series, and its new series are rejected"}
+            exp_annotations:
+              summary: "The team shop is at its limit of series, and its new series are rejected"
+              description: "The samples of new pods are lost. The Cardinality page shows the largest metrics of shop: drop some, or raise its limits.series."
+              runbook_url: /runbooks/pleiadesteamseriesrefused
       - {alertname: PleiadesTeamSeriesRefused, eval_time: 30m}
   - name: PleiadesTenantHeadersIgnored
     input_series:
       - {series: 'pleiades_querier_ignored_tenant_headers_total{job="pleiades", namespace="pleiades", pod="querier-a"}', values: 0+1x40 40x19}
+      - {series: 'pleiades_querier_ignored_tenant_headers_total{job="pleiades", namespace="pleiades", pod="querier-b"}', values: 0+2x10 20x49}
     alert_rule_test:
       - {alertname: PleiadesTenantHeadersIgnored, eval_time: 30m}
       - alertname: PleiadesTenantHeadersIgnored
         eval_time: 40m
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "Clients send X-Scope-OrgID, but Pleiades has no teams file. All tenants share their series"}
+            exp_annotations:
+              summary: "Clients send X-Scope-OrgID to querier-a, but Pleiades has no teams file"
+              description: "Every tenant reads all series, and equal series of two tenants become one. Write a teams file with org_id_label, or remove the header from the clients."
+              runbook_url: /runbooks/pleiadestenantheadersignored
       - {alertname: PleiadesTenantHeadersIgnored, eval_time: 60m}
   - name: PleiadesLoginsUnverifiable
     input_series:
@@ -446,7 +688,10 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "Queriers of Pleiades cannot verify tokens, and answer their callers with status 503"}
+            exp_annotations:
+              summary: "Queriers of Pleiades cannot verify tokens, and answer their callers with status 503"
+              description: "Only passwords and certificates still work. Search the log of querier-a for `request refused`."
+              runbook_url: /runbooks/pleiadesloginsunverifiable
       - {alertname: PleiadesLoginsUnverifiable, eval_time: 30m}
   - name: PleiadesRemoteWriteBehind
     input_series:
@@ -458,7 +703,10 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {remote_name: central, namespace: pleiades, severity: warning, url: "http://central/write"}
-            exp_annotations: {summary: "Remote write to http://central/write is 2m 1s behind"}
+            exp_annotations:
+              summary: "Remote write to http://central/write is 2m 1s behind"
+              description: "The receiver lacks recent samples. They are lost to it only when the lag reaches the retention. The Cluster page shows the last error of the queue central."
+              runbook_url: /runbooks/pleiadesremotewritebehind
       - {alertname: PleiadesRemoteWriteBehind, eval_time: 35m}
   - name: PleiadesRemoteWriteRefused
     input_series:
@@ -469,7 +717,10 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {remote_name: central, namespace: pleiades, severity: warning, url: "http://central/write"}
-            exp_annotations: {summary: "http://central/write refuses samples, which are not sent again"}
+            exp_annotations:
+              summary: "http://central/write refuses samples, which are not sent again"
+              description: "The receiver will have gaps. The Cluster page shows its answer to the queue central."
+              runbook_url: /runbooks/pleiadesremotewriterefused
       - {alertname: PleiadesRemoteWriteRefused, eval_time: 35m}
   - name: PleiadesArchiveBehind
     input_series:
@@ -482,7 +733,10 @@ tests:
         eval_time: 4h
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "The archive of Pleiades is 4h 0m 0s behind. Newer samples are only on the disks"}
+            exp_annotations:
+              summary: "The archive of Pleiades is 4h 0m 0s behind"
+              description: "Newer samples are only on the disks, and have no backup. The Cluster page shows the errors of each ingester."
+              runbook_url: /runbooks/pleiadesarchivebehind
       - {alertname: PleiadesArchiveBehind, eval_time: 4h5m}
   - name: PleiadesArchiveFailing
     input_series:
@@ -493,7 +747,10 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {job: pleiades, pod: ingester-0, namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "ingester-0 has errors with the archive. `pleiades archive status` shows them"}
+            exp_annotations:
+              summary: "ingester-0 has errors with the archive"
+              description: "Samples may not reach the bucket, and queries of old samples may be incomplete. The Cluster page and the log of ingester-0 show the errors."
+              runbook_url: /runbooks/pleiadesarchivefailing
       - {alertname: PleiadesArchiveFailing, eval_time: 35m}
   - name: PleiadesArchiveDamaged by an absent pack
     input_series:
@@ -505,7 +762,10 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "Packs in the archive of Pleiades are absent or damaged. Queries may lack their samples"}
+            exp_annotations: &PleiadesArchiveDamaged-text
+              summary: "Packs in the archive of Pleiades are absent or damaged"
+              description: "Queries may lack their samples. `pleiades archive verify` names the packs to restore."
+              runbook_url: /runbooks/pleiadesarchivedamaged
       - {alertname: PleiadesArchiveDamaged, eval_time: 25m}
   - name: PleiadesArchiveDamaged by one read
     input_series:
@@ -517,7 +777,7 @@ tests:
         eval_time: 1h
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "Packs in the archive of Pleiades are absent or damaged. Queries may lack their samples"}
+            exp_annotations: *PleiadesArchiveDamaged-text
       - {alertname: PleiadesArchiveDamaged, eval_time: 75m}
   - name: PleiadesArchiveDaysPending
     input_series:
@@ -529,7 +789,10 @@ tests:
         eval_time: 6h10m
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "2 days on the disks of Pleiades wait for their packs in the archive"}
+            exp_annotations:
+              summary: "2 days on the disk of ingester-0 wait for their packs in the archive"
+              description: "The disk keeps these days beyond the retention time, and may fill up. The Cluster page shows the errors of ingester-0 and of the other ingesters."
+              runbook_url: /runbooks/pleiadesarchivedayspending
       - {alertname: PleiadesArchiveDaysPending, eval_time: 6h20m}
   - name: PleiadesArchiveRemovalAhead
     input_series:
@@ -540,7 +803,10 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: warning}
-            exp_annotations: {summary: "A changed retention file removes samples from the archive of Pleiades in 2d 23h 50m 0s"}
+            exp_annotations:
+              summary: "A changed retention file removes samples from the archive of Pleiades in 2d 23h 50m 0s"
+              description: "The removal cannot be undone. Check what `pleiades archive status` lists, and correct the file if that is a mistake."
+              runbook_url: /runbooks/pleiadesarchiveremovalahead
       - {alertname: PleiadesArchiveRemovalAhead, eval_time: 35m}
   - name: no alert without an archive
     input_series:

@@ -12,7 +12,10 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: cart, namespace: shop, severity: warning}
-            exp_annotations: {summary: "50% of the targets of cart in shop do not answer scrapes"}
+            exp_annotations:
+              summary: "50% of the targets of cart in shop do not answer scrapes"
+              description: "Their metrics are missing, so that alerts about them cannot fire. The targets page shows the error of each target of cart."
+              runbook_url: /runbooks/targetdown
       - {alertname: TargetDown, eval_time: 30m}
   - name: Watchdog
     alert_rule_test:
@@ -20,7 +23,10 @@ tests:
         eval_time: 10m
         exp_alerts:
           - exp_labels: {severity: "none"}
-            exp_annotations: {summary: "This alert always fires, to show that alerts are delivered"}
+            exp_annotations:
+              summary: "This alert always fires, to show that alerts are delivered"
+              description: "If it stops arriving, other alerts do not arrive either. Route it to a service outside the cluster that notifies you then."
+              runbook_url: /runbooks/watchdog
   - name: JobVanished
     input_series:
       - {series: 'up{job="node-exporter", instance="node-1", node="node-1", namespace="node-exporter", pod="node-exporter-a"}', values: 1x5 stale}
@@ -32,7 +38,10 @@ tests:
         eval_time: 29m
         exp_alerts:
           - exp_labels: {job: node-exporter, severity: warning}
-            exp_annotations: {summary: "The job node-exporter has no targets any more"}
+            exp_annotations:
+              summary: "The job node-exporter has no targets any more"
+              description: "Its metrics are missing, so that alerts about them cannot fire. The targets page shows why node-exporter has no targets. If you removed the job, silence this alert."
+              runbook_url: /runbooks/jobvanished
       - {alertname: JobVanished, eval_time: 30m}
   - name: KubeletDown
     input_series:
@@ -44,7 +53,10 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {job: kubelet, severity: critical}
-            exp_annotations: {summary: "No kubelet answers scrapes. Alerts about containers and volumes cannot fire"}
+            exp_annotations:
+              summary: "No kubelet answers scrapes"
+              description: "Alerts about containers and volumes cannot fire. Read the errors of the job kubelet on the targets page."
+              runbook_url: /runbooks/kubeletdown
       - {alertname: KubeletDown, eval_time: 25m}
   - name: KubeStateMetricsDown
     input_series:
@@ -59,7 +71,10 @@ tests:
         eval_time: 25m
         exp_alerts: &KubeStateMetricsDown
           - exp_labels: {job: kube-state-metrics, severity: warning}
-            exp_annotations: {summary: "kube-state-metrics is down or gone. Alerts about pods, workloads and nodes cannot fire"}
+            exp_annotations:
+              summary: "kube-state-metrics is down or gone"
+              description: "Alerts about pods, workloads and nodes cannot fire. Check whether the pod of kube-state-metrics exists, and whether it runs out of memory."
+              runbook_url: /runbooks/kubestatemetricsdown
       - {alertname: KubeStateMetricsDown, eval_time: 31m, exp_alerts: *KubeStateMetricsDown}
       - {alertname: KubeStateMetricsDown, eval_time: 25h, exp_alerts: *KubeStateMetricsDown}
   - name: exporters that were never installed
@@ -85,9 +100,15 @@ tests:
         eval_time: 25m
         exp_alerts:
           - exp_labels: {resource: "*v1.Node", severity: warning}
-            exp_annotations: {summary: "kube-state-metrics cannot read *v1.Node, so that its metrics are old or missing"}
+            exp_annotations:
+              summary: "kube-state-metrics cannot read *v1.Node, so that its metrics are old or missing"
+              description: "Alerts about these objects may be wrong or missing. Check that the ClusterRole of kube-state-metrics may list and watch *v1.Node."
+              runbook_url: /runbooks/kubestatemetricslisterrors
           - exp_labels: {resource: "*v1.Pod", severity: warning}
-            exp_annotations: {summary: "kube-state-metrics cannot read *v1.Pod, so that its metrics are old or missing"}
+            exp_annotations:
+              summary: "kube-state-metrics cannot read *v1.Pod, so that its metrics are old or missing"
+              description: "Alerts about these objects may be wrong or missing. Check that the ClusterRole of kube-state-metrics may list and watch *v1.Pod."
+              runbook_url: /runbooks/kubestatemetricslisterrors
       - {alertname: KubeStateMetricsListErrors, eval_time: 40m}
   - name: AlertmanagerFailedReload
     input_series:
@@ -98,7 +119,10 @@ tests:
         eval_time: 20m
         exp_alerts:
           - exp_labels: {instance: alertmanager-0, severity: critical}
-            exp_annotations: {summary: "Alertmanager alertmanager-0 cannot load its configuration"}
+            exp_annotations:
+              summary: "Alertmanager alertmanager-0 cannot load its configuration"
+              description: "It uses the last valid configuration, and will not start again with the new one. The log of alertmanager-0 shows the error."
+              runbook_url: /runbooks/alertmanagerfailedreload
       - {alertname: AlertmanagerFailedReload, eval_time: 30m}
   - name: AlertmanagerFailedToSendAlerts
     input_series:
@@ -110,5 +134,8 @@ tests:
         eval_time: 15m
         exp_alerts:
           - exp_labels: {instance: alertmanager-0, integration: email, reason: other, severity: warning}
-            exp_annotations: {summary: "Alertmanager alertmanager-0 fails to send 2% of its notifications to email"}
+            exp_annotations:
+              summary: "Alertmanager alertmanager-0 fails to send 2% of its notifications to email"
+              description: "Notifications by email are late or lost. The log of alertmanager-0 shows the error, which counts as `other`."
+              runbook_url: /runbooks/alertmanagerfailedtosendalerts
       - {alertname: AlertmanagerFailedToSendAlerts, eval_time: 35m}

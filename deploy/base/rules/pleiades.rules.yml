@@ -15,12 +15,58 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} of Pleiades does not answer scrapes"
+          description: "Another failure in the same role may interrupt queries or alerts. Read the events and the log of {{ $labels.pod }}."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesmemberdown"
+      # A pod without an address has no `up`. kube-state-metrics knows such a pod, which is named like other pods of Pleiades. The leader
+      # knows only ingesters, since it forgets other members after two minutes. The ranges bridge a restart and an election.
+      - alert: PleiadesMemberPending
+        expr: |
+          (
+            max by (namespace, pod, phase) (
+              label_replace(
+                last_over_time(kube_pod_status_phase{phase="Pending"}[3m]) == 1,
+                "workload", "$1$2", "pod", "(.+)-[0-9]+|(.*querier)-[a-z0-9]+-[a-z0-9]+"
+              )
+              and on (namespace, workload) label_replace(
+                up{job="pleiades", pod=~".*(discoverer|ingester|ruler)-[0-9]+|.*querier-[a-z0-9]+-[a-z0-9]+"},
+                "workload", "$1$2", "pod", "(.+)-[0-9]+|(.*querier)-[a-z0-9]+-[a-z0-9]+"
+              )
+            )
+            or on (namespace, pod) label_replace(
+              max by (namespace, member) (last_over_time(pleiades_discoverer_member_missing{job="pleiades", namespace!="", role="ingester"}[3m])),
+              "pod", "$1", "member", "(.+)"
+            )
+          ) unless on (namespace, pod) up{job="pleiades"}
+        for: 5m
+        labels: {severity: warning, phase: "", member: ""}
+        annotations:
+          summary: "{{ $labels.pod }} of Pleiades is Pending{{ if not $labels.phase }}, or its pod is gone{{ end }}"
+          description: >-
+            Pleiades runs without this member.
+            `kubectl -n {{ $labels.namespace }} describe pod {{ $labels.pod }}` shows what it waits for.
+            After a drain, its volume may be bound to the drained node.
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesmemberpending"
+      # Only the leader names the ingesters, and the range bridges an election. Without a leader, the alert names none.
       - alert: PleiadesIngesterMissing
-        expr: max by (namespace) (pleiades_discoverer_missing_ingesters) > 0
+        expr: |
+          max by (namespace, member) (last_over_time(pleiades_discoverer_member_missing{role="ingester"}[3m]))
+            and on (namespace) pleiades_discoverer_missing_ingesters > 0
+          or on (namespace) max by (namespace) (pleiades_discoverer_missing_ingesters) > 0
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} ingesters of Pleiades are unreachable and did not leave the cluster. They may have the only copy of some samples"
+          summary: "{{ or $labels.member \"An ingester\" }} of Pleiades sends no heartbeats, and did not leave the cluster"
+          description: >-
+            {{ if printf "pleiades_discoverer_missing_ingesters{namespace=%q} >= pleiades_discoverer_replication_factor" $labels.namespace | query -}}
+            At least as many ingesters are missing as each sample has copies, so that queries may be incomplete.
+            {{ else if not $labels.member }}Some shards may have too few copies, so do not stop another ingester.
+            {{ else }}{{ range printf "max(max_over_time(pleiades_discoverer_underreplicated_shards{namespace=%q}[3m])) > 0" $labels.namespace | query -}}
+            {{ .Value }} shards have too few copies, so do not stop another ingester.
+            {{ else }}Other ingesters have taken over its shards.
+            {{ end }}{{ end -}}
+            {{ if printf "pleiades_ingester_disk_full{namespace=%q, pod=%q} == 1" $labels.namespace $labels.member | query }}Expand its volume, which is full.
+            {{- else }}Bring {{ or $labels.member "the ingester" }} back. After a drain, its volume may be bound to the drained node.{{ end }}
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesingestermissing"
       # Discoverers that are down have only `up`.
       - alert: PleiadesNoLeader
         expr: |
@@ -29,7 +75,11 @@ groups:
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "The discoverers of Pleiades have no leader. Targets and configuration do not change"
+          summary: "The discoverers of Pleiades have no leader"
+          description: >-
+            Scrapes, queries and alerts continue, but targets and configuration do not change.
+            Start the discoverers that are down, and check that they reach each other.
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesnoleader"
       # Only the leader reports this, so keep_firing_for bridges an election.
       - alert: PleiadesClockWrong
         expr: max by (namespace, member) (abs(pleiades_discoverer_clock_offset_seconds)) > 0.5
@@ -38,18 +88,26 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clock of {{ $labels.member }} differs from that of most members by {{ $value | humanizeDuration }}"
+          description: "Samples may get wrong times or be rejected. Check chronyd or systemd-timesyncd on the machine of {{ $labels.member }}."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesclockwrong"
       - alert: PleiadesCertificateExpiring
-        expr: min by (namespace, purpose, subject) (pleiades_certificate_expiry_timestamp_seconds) < time() + 30 * 86400
+        expr: |
+          bottomk by (namespace, purpose, subject) (1, min by (namespace, purpose, subject, pod) (pleiades_certificate_expiry_timestamp_seconds))
+            < time() + 30 * 86400
         for: 6h
-        labels: {severity: warning}
+        labels: {severity: warning, pod: ""}
         annotations:
           summary: "The {{ $labels.purpose }} certificate {{ $labels.subject }} expires at {{ $value | humanizeTimestamp }}"
+          description: "Connections that use it will then fail. Replace the file on {{ $labels.pod }}, and on all other members that have it. No restart is needed."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadescertificateexpiring"
       - alert: PleiadesSamplesLackCopies
         expr: pleiades_ingester_lacking_shards > 0
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.pod }} lacks samples of {{ $value }} shards. Do not stop another ingester"
+          summary: "{{ $labels.pod }} lacks samples of {{ $value }} shards"
+          description: "These samples have too few copies, so do not stop another ingester. The log of {{ $labels.pod }} shows why it has not copied them."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadessampleslackcopies"
       - alert: PleiadesCopiesShareZone
         expr: max by (namespace) (pleiades_discoverer_crowded_shards) > 0
         for: 15m
@@ -57,6 +115,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The copies of {{ $value }} shards of Pleiades share a zone, although there are enough zones"
+          description: "The failure of that zone would make queries incomplete. Start the ingesters that `pleiades ring` shows as unhealthy."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadescopiessharezone"
       # Only the leader reports the declared factor. The range bridges an election.
       - alert: PleiadesReplicationFactorDiffers
         expr: |
@@ -68,24 +128,43 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ if eq $value 0.0 }}The declared replication factor of Pleiades is invalid{{ else }}Pleiades does not use the declared replication factor {{ $value }}{{ end }}"
+          description: "Samples may have another number of copies than you expect. The log of the leading discoverer shows the cause."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesreplicationfactordiffers"
       - alert: PleiadesRepairFailing
         expr: increase(pleiades_ingester_import_failures_total[15m]) > 0 and pleiades_ingester_lacking_shards > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} fails to copy the samples that it lacks"
-      - alert: PleiadesAppendFailures
-        expr: increase(pleiades_ingester_append_failures_total[5m]) > 0
+          description: "These samples have too few copies, so do not stop another ingester. The log of {{ $labels.pod }} shows the error."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesrepairfailing"
+      # A volume may have a little room between two failed writes. The two alerts after this one ignore the failures of a full volume.
+      - alert: PleiadesDiskFull
+        expr: max_over_time(pleiades_ingester_disk_full[5m]) == 1
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.pod }} cannot store samples. Its disk may be full"
+          summary: "The volume of {{ $labels.pod }} is full"
+          description: "The ingester stores no samples, and the other volumes may be almost as full. Expand the volume: {{ $labels.pod }} then resumes by itself."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesdiskfull"
+      - alert: PleiadesAppendFailures
+        expr: increase(pleiades_ingester_append_failures_total[5m]) > 0 unless max_over_time(pleiades_ingester_disk_full[5m]) == 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.pod }} cannot store samples, because writes to its disk fail"
+          description: "New samples have one copy less until the disk works again. The log of {{ $labels.pod }} shows the error."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesappendfailures"
       - alert: PleiadesStorageFailures
-        expr: increase(pleiades_ingester_storage_failures_total[15m]) > 0 or pleiades_ingester_damaged > 0
+        expr: |
+          increase(pleiades_ingester_storage_failures_total[15m]) > 0 unless max_over_time(pleiades_ingester_disk_full[15m]) == 1
+            or pleiades_ingester_damaged > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "The database of {{ $labels.pod }} has errors"
+          description: "Samples on this disk may be damaged, and must then be copied from other ingesters. Read the log of {{ $labels.pod }}, and check its disk."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesstoragefailures"
       - alert: PleiadesDeletionDelayed
         expr: pleiades_ingester_retention_delayed_seconds > 0
         for: 1m
@@ -94,39 +173,57 @@ groups:
           summary: >-
             {{ $labels.pod }} will delete its oldest {{ $value | humanizeDuration }} of samples at
             {{ range printf "pleiades_ingester_retention_deletion_timestamp_seconds{namespace=%q, instance=%q}" $labels.namespace $labels.instance | query }}{{ .Value | humanizeTimestamp }}{{ end }}
+          description: "The deletion cannot be undone. If the samples should stay, correct the retention or the clock of {{ $labels.pod }} before then."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesdeletiondelayed"
       - alert: PleiadesSeriesRefused
         expr: sum by (namespace, pod, reason) (increase(pleiades_ingester_refused_series_total[5m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} rejects new series because of the limit {{ $labels.reason }}"
+          description: "The samples of new series are lost. Find the job that creates them with `topk(10, sum by (job) (scrape_series_added))`, or raise the limit."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesseriesrefused"
       - alert: PleiadesScrapesLate
         expr: rate(pleiades_ingester_late_scrapes_total[5m]) / rate(pleiades_ingester_scrapes_total[5m]) > 0.01
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.pod }} starts {{ $value | humanizePercentage }} of its scrapes late. It may lack CPU time"
+          summary: "{{ $labels.pod }} starts {{ $value | humanizePercentage }} of its scrapes late"
+          description: "Samples are unevenly spaced, and some may be missing. Give {{ $labels.pod }} more CPU time, or add an ingester."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesscrapeslate"
       - alert: PleiadesUnbalanced
         expr: |
-          max by (namespace) (pleiades_ingester_active_series)
-            / avg by (namespace) (pleiades_ingester_active_series) > 1.5
-            and max by (namespace) (pleiades_ingester_active_series) > 100000
+          topk by (namespace) (1, max by (namespace, pod) (pleiades_ingester_active_series) > 100000)
+            / on (namespace) group_left avg by (namespace) (pleiades_ingester_active_series)
+            > 1.5
         for: 1h
-        labels: {severity: info}
+        labels: {severity: info, pod: ""}
         annotations:
-          summary: "One ingester of Pleiades has {{ $value | humanize }} times as many series as the average"
+          summary: "{{ $labels.pod }} of Pleiades has {{ $value | humanize }} times as many series as the average ingester"
+          description: >-
+            This ingester will run out of memory or space before the others.
+            Look for a target with very many series: `topk(10, scrape_samples_scraped)`.
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesunbalanced"
       - alert: PleiadesQueriesIncomplete
         expr: sum by (namespace) (increase(pleiades_querier_queries_total{outcome=~"Partial|Unavailable"}[5m])) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "Query results of Pleiades are incomplete"
+          description: >-
+            Dashboards lack samples, and some rules wait.
+            {{ with printf "pleiades_discoverer_member_missing{namespace=%q, role='ingester'}" $labels.namespace | query | sortByLabel "member" -}}
+            Bring back {{ range $i, $one := . }}{{ if $i }}, {{ end }}{{ $one.Labels.member }}{{ end }}.
+            {{- else }}The warning in the result of a query says what is missing.{{ end }}
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesqueriesincomplete"
       - alert: PleiadesConfigReloadFailed
         expr: prometheus_config_last_reload_successful{job="pleiades"} == 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} rejects the configuration of Pleiades and uses the last valid one"
+          description: "Changes of targets and rules have no effect until the error is corrected. The log of {{ $labels.pod }} shows the error."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesconfigreloadfailed"
       # Only the leader reports the state of custom resources, so keep_firing_for bridges an election.
       - alert: PleiadesCustomResourceInvalid
         expr: |
@@ -167,19 +264,29 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.pod }} failed to evaluate {{ $value | humanize }} rules"
+          summary: "{{ $labels.pod }} fails to evaluate rules of the group {{ reReplaceAll \"^[^;]*;\" \"\" $labels.rule_group }}"
+          description: >-
+            The failing rules record nothing, and their alerts cannot fire.
+            The Alerts page shows the error of each rule in {{ reReplaceAll ";.*" "" $labels.rule_group }}.
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesruleevaluationfailures"
       - alert: PleiadesRulesLate
         expr: increase(prometheus_rule_group_iterations_missed_total{job="pleiades"}[5m]) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.pod }} skips rule evaluations because they take too long"
+          summary: "{{ $labels.pod }} skips evaluations of the rule group {{ reReplaceAll \"^[^;]*;\" \"\" $labels.rule_group }} because they take too long"
+          description: >-
+            Recorded series have gaps, and alerts are late.
+            Split the group in {{ reReplaceAll ";.*" "" $labels.rule_group }}, or raise its interval.
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesruleslate"
       - alert: PleiadesNoAlertmanager
         expr: max by (namespace) (prometheus_notifications_alertmanagers_discovered{job="pleiades"}) == 0
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "No Alertmanager is configured or discovered: nobody receives alerts"
+          summary: "No Alertmanager is configured or discovered"
+          description: "Nobody receives alerts. Start an Alertmanager, and check the section `alerting` of the configuration."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesnoalertmanager"
       - alert: PleiadesNotificationsFailing
         expr: |
           rate(prometheus_notifications_errors_total{job="pleiades"}[5m])
@@ -189,18 +296,26 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.pod }} fails to send alerts to {{ $labels.alertmanager }}"
+          description: "Alerts are late or lost, unless another Alertmanager gets them. The log of {{ $labels.pod }} shows the error."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesnotificationsfailing"
       - alert: PleiadesHaPairSilent
         expr: time() - max by (namespace, pair) (max_over_time(pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades"}[1d])) > 300
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "No replica of the HA pair {{ $labels.pair }} has pushed for {{ $value | humanizeDuration }}"
+          description: "Its samples are missing, and a Prometheus keeps unsent ones for only about two hours. Read the logs of the senders of {{ $labels.pair }}."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadeshapairsilent"
       - alert: PleiadesHaPairThirdReplica
         expr: count by (namespace, pair) (time() - max by (namespace, pair, replica) (pleiades_ingester_ha_last_request_timestamp_seconds{job="pleiades"}) < 180) > 2
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: "{{ $value }} senders push as the HA pair {{ $labels.pair }}, and the samples of only one are stored"
+          description: >-
+            If the senders scrape different targets, samples are lost.
+            The Cluster page lists the senders of {{ $labels.pair }}: give each pair an external label of its own.
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadeshapairthirdreplica"
       - alert: PleiadesTeamNearSeriesLimit
         expr: |
           sum by (namespace, team) (pleiades_team_active_series)
@@ -210,24 +325,38 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The team {{ $labels.team }} has {{ $value | humanizePercentage }} of the series that it may have"
+          description: >-
+            At the limit, new series are rejected.
+            The Cardinality page shows the largest metrics of {{ $labels.team }}: drop some, or raise its limits.series.
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesteamnearserieslimit"
       - alert: PleiadesTeamSeriesRefused
         expr: sum by (namespace, team) (increase(pleiades_team_refused_series_total[5m])) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "The team {{ $labels.team }} is at its limit of series, and its new series are rejected"
+          description: >-
+            The samples of new pods are lost.
+            The Cardinality page shows the largest metrics of {{ $labels.team }}: drop some, or raise its limits.series.
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesteamseriesrefused"
       - alert: PleiadesTenantHeadersIgnored
-        expr: sum by (namespace) (increase(pleiades_querier_ignored_tenant_headers_total[15m])) > 0
+        expr: topk by (namespace) (1, sum by (namespace, pod) (increase(pleiades_querier_ignored_tenant_headers_total[15m])) > 0)
         for: 30m
-        labels: {severity: warning}
+        labels: {severity: warning, pod: ""}
         annotations:
-          summary: "Clients send X-Scope-OrgID, but Pleiades has no teams file. All tenants share their series"
+          summary: "Clients send X-Scope-OrgID to {{ $labels.pod }}, but Pleiades has no teams file"
+          description: >-
+            Every tenant reads all series, and equal series of two tenants become one.
+            Write a teams file with org_id_label, or remove the header from the clients.
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadestenantheadersignored"
       - alert: PleiadesLoginsUnverifiable
-        expr: sum by (namespace) (increase(pleiades_querier_refused_requests_total{reason="unavailable"}[5m])) > 0
+        expr: topk by (namespace) (1, sum by (namespace, pod) (increase(pleiades_querier_refused_requests_total{reason="unavailable"}[5m])) > 0)
         for: 10m
-        labels: {severity: warning}
+        labels: {severity: warning, pod: ""}
         annotations:
           summary: "Queriers of Pleiades cannot verify tokens, and answer their callers with status 503"
+          description: "Only passwords and certificates still work. Search the log of {{ $labels.pod }} for `request refused`."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesloginsunverifiable"
       - alert: PleiadesRemoteWriteBehind
         expr: |
           max by (namespace, remote_name, url) (
@@ -238,25 +367,38 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Remote write to {{ $labels.url }} is {{ $value | humanizeDuration }} behind"
+          description: >-
+            The receiver lacks recent samples.
+            They are lost to it only when the lag reaches the retention.
+            The Cluster page shows the last error of the queue {{ $labels.remote_name }}.
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesremotewritebehind"
       - alert: PleiadesRemoteWriteRefused
         expr: sum by (namespace, remote_name, url) (rate(prometheus_remote_storage_samples_failed_total{job="pleiades"}[5m])) > 0
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.url }} refuses samples, which are not sent again"
+          description: "The receiver will have gaps. The Cluster page shows its answer to the queue {{ $labels.remote_name }}."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesremotewriterefused"
       # An ingester reports the time of its start until it has listed the bucket, so the maximum would hide the lag.
       - alert: PleiadesArchiveBehind
         expr: time() - min by (namespace) (pleiades_ingester_archive_end_timestamp_seconds) > 3 * 3600
         for: 30m
         labels: {severity: warning}
         annotations:
-          summary: "The archive of Pleiades is {{ $value | humanizeDuration }} behind. Newer samples are only on the disks"
+          summary: "The archive of Pleiades is {{ $value | humanizeDuration }} behind"
+          description: "Newer samples are only on the disks, and have no backup. The Cluster page shows the errors of each ingester."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesarchivebehind"
       - alert: PleiadesArchiveFailing
         expr: pleiades_ingester_archive_errors > 0
         for: 15m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.pod }} has errors with the archive. `pleiades archive status` shows them"
+          summary: "{{ $labels.pod }} has errors with the archive"
+          description: >-
+            Samples may not reach the bucket, and queries of old samples may be incomplete.
+            The Cluster page and the log of {{ $labels.pod }} show the errors.
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesarchivefailing"
       - alert: PleiadesArchiveDamaged
         expr: |
           max by (namespace) (pleiades_ingester_archive_absent_packs) > 0
@@ -264,16 +406,24 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Packs in the archive of Pleiades are absent or damaged. Queries may lack their samples"
+          summary: "Packs in the archive of Pleiades are absent or damaged"
+          description: "Queries may lack their samples. `pleiades archive verify` names the packs to restore."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesarchivedamaged"
       - alert: PleiadesArchiveDaysPending
-        expr: max by (namespace) (pleiades_ingester_archive_pending_days) > 0
+        expr: topk by (namespace) (1, max by (namespace, pod) (pleiades_ingester_archive_pending_days) > 0)
         for: 6h
-        labels: {severity: warning}
+        labels: {severity: warning, pod: ""}
         annotations:
-          summary: "{{ $value }} days on the disks of Pleiades wait for their packs in the archive"
+          summary: "{{ $value }} days on the disk of {{ $labels.pod }} wait for their packs in the archive"
+          description: >-
+            The disk keeps these days beyond the retention time, and may fill up.
+            The Cluster page shows the errors of {{ $labels.pod }} and of the other ingesters.
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesarchivedayspending"
       - alert: PleiadesArchiveRemovalAhead
         expr: max by (namespace) (pleiades_ingester_archive_removal_timestamp_seconds) - time() > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "A changed retention file removes samples from the archive of Pleiades in {{ $value | humanizeDuration }}"
+          description: "The removal cannot be undone. Check what `pleiades archive status` lists, and correct the file if that is a mistake."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesarchiveremovalahead"

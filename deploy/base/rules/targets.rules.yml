@@ -11,12 +11,16 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $value | humanizePercentage }} of the targets of {{ $labels.job }}{{ with $labels.namespace }} in {{ . }}{{ end }} do not answer scrapes"
+          description: "Their metrics are missing, so that alerts about them cannot fire. The targets page shows the error of each target of {{ $labels.job }}."
+          runbook_url: "{{ $externalURL }}/runbooks/targetdown"
       # Always fires. A service outside the cluster can notify you when it stops, since alerts are then not delivered.
       - alert: Watchdog
         expr: vector(1)
         labels: {severity: none}
         annotations:
           summary: "This alert always fires, to show that alerts are delivered"
+          description: "If it stops arriving, other alerts do not arrive either. Route it to a service outside the cluster that notifies you then."
+          runbook_url: "{{ $externalURL }}/runbooks/watchdog"
   # A job without targets has no `up`. These alerts expect a job for a week after it last worked, and never one that was not installed.
   - name: jobs
     interval: 1m
@@ -32,18 +36,27 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The job {{ $labels.job }} has no targets any more"
+          description: >-
+            Its metrics are missing, so that alerts about them cannot fire.
+            The targets page shows why {{ $labels.job }} has no targets.
+            If you removed the job, silence this alert.
+          runbook_url: "{{ $externalURL }}/runbooks/jobvanished"
       - alert: KubeletDown
         expr: max_over_time(job:up:max{job="kubelet"}[7d]) == 1 unless job:up:max == 1
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "No kubelet answers scrapes. Alerts about containers and volumes cannot fire"
+          summary: "No kubelet answers scrapes"
+          description: "Alerts about containers and volumes cannot fire. Read the errors of the job kubelet on the targets page."
+          runbook_url: "{{ $externalURL }}/runbooks/kubeletdown"
       - alert: KubeStateMetricsDown
         expr: max_over_time(job:up:max{job="kube-state-metrics"}[7d]) == 1 unless job:up:max == 1
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "kube-state-metrics is down or gone. Alerts about pods, workloads and nodes cannot fire"
+          summary: "kube-state-metrics is down or gone"
+          description: "Alerts about pods, workloads and nodes cannot fire. Check whether the pod of kube-state-metrics exists, and whether it runs out of memory."
+          runbook_url: "{{ $externalURL }}/runbooks/kubestatemetricsdown"
       - alert: KubeStateMetricsListErrors
         expr: |
           max by (resource) (
@@ -55,6 +68,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "kube-state-metrics cannot read {{ $labels.resource }}, so that its metrics are old or missing"
+          description: >-
+            Alerts about these objects may be wrong or missing.
+            Check that the ClusterRole of kube-state-metrics may list and watch {{ $labels.resource }}.
+          runbook_url: "{{ $externalURL }}/runbooks/kubestatemetricslisterrors"
   - name: alertmanager
     rules:
       - alert: AlertmanagerFailedReload
@@ -63,6 +80,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Alertmanager {{ $labels.instance }} cannot load its configuration"
+          description: "It uses the last valid configuration, and will not start again with the new one. The log of {{ $labels.instance }} shows the error."
+          runbook_url: "{{ $externalURL }}/runbooks/alertmanagerfailedreload"
       - alert: AlertmanagerFailedToSendAlerts
         expr: |
           rate(alertmanager_notifications_failed_total[15m])
@@ -72,3 +91,7 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Alertmanager {{ $labels.instance }} fails to send {{ $value | humanizePercentage }} of its notifications to {{ $labels.integration }}"
+          description: >-
+            Notifications by {{ $labels.integration }} are late or lost.
+            The log of {{ $labels.instance }} shows the error{{ with $labels.reason }}, which counts as `{{ . }}`{{ end }}.
+          runbook_url: "{{ $externalURL }}/runbooks/alertmanagerfailedtosendalerts"

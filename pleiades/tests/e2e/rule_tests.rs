@@ -1,13 +1,20 @@
 //! `pleiades test rules`, on the shipped alerts and on tests that fail.
 use std::{collections::BTreeSet, fs, path::Path};
 
-use config::{ParseContext, RuleKind, rule_tests::TestFile};
+use config::{ParseContext, Rule, RuleKind, rule_tests::TestFile};
 use expect_test::expect;
 
 use crate::support::{assert_prints, printed};
 
 async fn run(path: &Path, flags: &[&str]) -> (i32, String) {
     printed(&[&["test", "rules", path.to_str().unwrap()], flags].concat()).await
+}
+
+fn shipped_rules() -> impl Iterator<Item = Rule> {
+    let files = "rule_files: [rules.yml, rules/*.yml]";
+    let (all, _) = TestFile::parse(files, &testdata::own("../deploy/base")).unwrap();
+    let groups = all.groups(false, &ParseContext::default()).unwrap();
+    groups.into_iter().flat_map(|group| group.rules)
 }
 
 #[tokio::test]
@@ -26,24 +33,36 @@ async fn every_shipped_alert_fires_and_stays_quiet_in_its_test() {
             quiet.extend(one.exp_alerts.is_empty().then(|| one.alertname.clone()));
         }
     }
-    let (all, _) = TestFile::parse(
-        "rule_files: [../base/rules.yml, ../base/rules/*.yml]",
-        &folder,
-    )
-    .unwrap();
-    let rules = all
-        .groups(false, &ParseContext::default())
-        .unwrap()
-        .into_iter()
-        .flat_map(|group| group.rules);
-    let alerts = rules.filter(|rule| matches!(rule.kind, RuleKind::Alert { .. }));
     assert_eq!(
         firing,
-        alerts
+        shipped_rules()
+            .filter(|rule| matches!(rule.kind, RuleKind::Alert { .. }))
             .map(|rule| (rule.name().to_owned(), rule.labels["severity"].clone()))
             .collect()
     );
     assert_eq!(quiet, firing.into_iter().map(|(name, _)| name).collect());
+}
+
+#[test]
+fn every_shipped_alert_has_a_description_and_one_runbook() {
+    let page = fs::read_to_string(testdata::own("../docs/guides/alerts.md")).unwrap();
+    for rule in shipped_rules() {
+        let RuleKind::Alert {
+            name, annotations, ..
+        } = &rule.kind
+        else {
+            continue;
+        };
+        let keys: Vec<_> = annotations.keys().map(String::as_str).collect();
+        assert_eq!(keys, ["description", "runbook_url", "summary"], "{name}");
+        let summary = annotations["summary"].as_str();
+        assert!(!annotations["description"].contains(summary), "{name}");
+        // The chart replaces the beginning as text.
+        let url = format!("{{{{ $externalURL }}}}/runbooks/{}", name.to_lowercase());
+        assert_eq!(annotations["runbook_url"], url);
+        let heading = format!("\n### {name}\n");
+        assert_eq!(page.matches(heading.as_str()).count(), 1, "{name}");
+    }
 }
 
 /// promtool 3.12 prints the same.

@@ -136,6 +136,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }}: container {{ $labels.container }} keeps crashing"
+          description: >-
+            The pod cannot work between the restarts.
+            `kubectl -n {{ $labels.namespace }} logs {{ $labels.pod }} -c {{ $labels.container }} --previous` shows why the container ended.
+          runbook_url: "{{ $externalURL }}/runbooks/kubepodcrashlooping"
       - alert: KubeContainerOOMKilled
         expr: |
           max by (namespace, pod, container) (
@@ -148,6 +152,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }}: container {{ $labels.container }} exceeded its memory limit"
+          description: "The container was killed, and has lost its work in progress. Raise the memory limit of {{ $labels.container }}, or look for a leak."
+          runbook_url: "{{ $externalURL }}/runbooks/kubecontaineroomkilled"
       # ImagePullBackOff gives way to ErrImagePull after each attempt.
       - alert: KubeContainerWaiting
         expr: |
@@ -159,18 +165,34 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }}: container {{ $labels.container }} has been waiting for an hour: {{ $labels.reason }}"
+          description: "The pod cannot become ready. The events in `kubectl -n {{ $labels.namespace }} describe pod {{ $labels.pod }}` show what it lacks."
+          runbook_url: "{{ $externalURL }}/runbooks/kubecontainerwaiting"
+      # topk chooses one reason for each pod. The empty labels keep the reason out of the alert's labels, so that the alert continues when it changes.
       # A pod without a node has no kube_pod_status_ready. The pod of a Job need not be ready, but it needs a node.
       - alert: KubePodNotReady
         expr: |
-          max by (namespace, pod) (kube_pod_status_phase{phase=~"Pending|Running|Unknown"} == 1)
+          topk by (namespace, pod) (1,
+            label_replace(max by (namespace, pod) (kube_pod_status_unschedulable == 1), "reason", "Unschedulable", "", "")
+              or on (namespace, pod) max by (namespace, pod, container, reason) (kube_pod_init_container_status_waiting_reason{reason!="PodInitializing"} == 1)
+              or on (namespace, pod) max by (namespace, pod, container, reason) (kube_pod_container_status_waiting_reason == 1)
+              or on (namespace, pod) max by (namespace, pod, phase) (kube_pod_status_phase == 1)
+          )
+            and on (namespace, pod) kube_pod_status_phase{phase=~"Pending|Running|Unknown"} == 1
             unless on (namespace, pod) kube_pod_status_ready{condition="true"} == 1
             unless on (namespace, pod) kube_pod_status_reason{reason="SchedulingGated"} == 1
             unless on (namespace, pod) (kube_pod_owner{owner_kind="Job"} unless on (namespace, pod) kube_pod_status_unschedulable == 1)
         for: 15m
         keep_firing_for: 10m
-        labels: {severity: warning}
+        labels: {severity: warning, container: "", reason: "", phase: ""}
         annotations:
-          summary: "{{ $labels.namespace }}/{{ $labels.pod }} has not been ready for 15 minutes"
+          summary: >-
+            {{ $labels.namespace }}/{{ $labels.pod }} has not been ready for 15 minutes:
+            {{ if $labels.container }}container {{ $labels.container }} is waiting ({{ $labels.reason }})
+            {{- else if $labels.reason }}it cannot be scheduled on any node
+            {{- else if eq $labels.phase "Running" }}it has started, but its readiness probe fails or its node is lost
+            {{- else }}its phase is {{ $labels.phase }}{{ end }}
+          description: "Services send no requests to the pod. The events in `kubectl -n {{ $labels.namespace }} describe pod {{ $labels.pod }}` show the details."
+          runbook_url: "{{ $externalURL }}/runbooks/kubepodnotready"
       - alert: KubeDeploymentReplicasMismatch
         expr: |
           max by (namespace, deployment) (
@@ -182,6 +204,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Deployment {{ $labels.namespace }}/{{ $labels.deployment }} lacks available replicas"
+          description: >-
+            The application has less capacity than it should, or none.
+            Run `kubectl -n {{ $labels.namespace }} describe deployment {{ $labels.deployment }}`, and look at the pods that are not ready.
+          runbook_url: "{{ $externalURL }}/runbooks/kubedeploymentreplicasmismatch"
       - alert: KubeDeploymentRolloutStuck
         expr: max by (namespace, deployment) (kube_deployment_status_condition{condition="Progressing", status="false"} == 1)
         for: 5m
@@ -189,6 +215,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The rollout of Deployment {{ $labels.namespace }}/{{ $labels.deployment }} has passed its deadline"
+          description: >-
+            The new version is not fully in use, and old pods may still serve.
+            Look at the new pods, or go back with `kubectl -n {{ $labels.namespace }} rollout undo deployment {{ $labels.deployment }}`.
+          runbook_url: "{{ $externalURL }}/runbooks/kubedeploymentrolloutstuck"
       - alert: KubeDeploymentGenerationMismatch
         expr: max by (namespace, deployment) (kube_deployment_metadata_generation > kube_deployment_status_observed_generation)
         for: 15m
@@ -196,6 +226,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The controller has not acted on the last change of Deployment {{ $labels.namespace }}/{{ $labels.deployment }}"
+          description: "The change of {{ $labels.deployment }} has no effect. Check that the controller manager runs, and read its log."
+          runbook_url: "{{ $externalURL }}/runbooks/kubedeploymentgenerationmismatch"
       - alert: KubeStatefulSetReplicasMismatch
         expr: |
           max by (namespace, statefulset) (
@@ -207,6 +239,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "StatefulSet {{ $labels.namespace }}/{{ $labels.statefulset }} lacks ready replicas"
+          description: >-
+            The application has less capacity or redundancy than it should.
+            Look at the first pod of {{ $labels.statefulset }} that is not ready, since the later ones may wait for it.
+          runbook_url: "{{ $externalURL }}/runbooks/kubestatefulsetreplicasmismatch"
       - alert: KubeStatefulSetUpdateNotRolledOut
         expr: |
           max by (namespace, statefulset) (
@@ -219,6 +255,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "StatefulSet {{ $labels.namespace }}/{{ $labels.statefulset }} still has pods of an old revision, and replaces none"
+          description: "The last change has not reached all pods. Check the update strategy of {{ $labels.statefulset }}, and whether its newest pod is ready."
+          runbook_url: "{{ $externalURL }}/runbooks/kubestatefulsetupdatenotrolledout"
       - alert: KubeStatefulSetGenerationMismatch
         expr: max by (namespace, statefulset) (kube_statefulset_metadata_generation > kube_statefulset_status_observed_generation)
         for: 15m
@@ -226,6 +264,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The controller has not acted on the last change of StatefulSet {{ $labels.namespace }}/{{ $labels.statefulset }}"
+          description: >-
+            The change has no effect.
+            `kubectl -n {{ $labels.namespace }} describe statefulset {{ $labels.statefulset }}` shows whether a pod or a claim cannot be created.
+          runbook_url: "{{ $externalURL }}/runbooks/kubestatefulsetgenerationmismatch"
       - alert: KubeDaemonSetRolloutStuck
         expr: |
           max by (namespace, daemonset) (
@@ -239,6 +281,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} does not run its current revision on all its nodes"
+          description: >-
+            Some nodes have an old pod, or none that is ready.
+            Run `kubectl -n {{ $labels.namespace }} describe daemonset {{ $labels.daemonset }}`, and look at the pods on these nodes.
+          runbook_url: "{{ $externalURL }}/runbooks/kubedaemonsetrolloutstuck"
       - alert: KubeDaemonSetMisScheduled
         expr: max by (namespace, daemonset) (kube_daemonset_status_number_misscheduled) > 0
         for: 15m
@@ -246,6 +292,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} has pods on {{ $value }} nodes that it should not use"
+          description: "These pods will not be replaced when they end. Add a toleration to {{ $labels.daemonset }}, or delete them."
+          runbook_url: "{{ $externalURL }}/runbooks/kubedaemonsetmisscheduled"
       - alert: KubeJobFailed
         expr: max by (namespace, job_name) (kube_job_failed{condition="true"}) == 1
         for: 15m
@@ -253,12 +301,20 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Job {{ $labels.namespace }}/{{ $labels.job_name }} failed"
+          description: >-
+            Its work is not done, and Kubernetes does not try again.
+            Read `kubectl -n {{ $labels.namespace }} logs job/{{ $labels.job_name }}`, then delete the job to end this alert.
+          runbook_url: "{{ $externalURL }}/runbooks/kubejobfailed"
       - alert: KubeJobNotCompleted
         expr: time() - max by (namespace, job_name) (kube_job_status_start_time and kube_job_status_active > 0) > 12 * 3600
         keep_firing_for: 10m
         labels: {severity: warning}
         annotations:
           summary: "Job {{ $labels.namespace }}/{{ $labels.job_name }} has been running for {{ $value | humanizeDuration }}"
+          description: >-
+            The job may hang, and hold up later runs.
+            `kubectl -n {{ $labels.namespace }} logs job/{{ $labels.job_name }}` shows whether it makes progress.
+          runbook_url: "{{ $externalURL }}/runbooks/kubejobnotcompleted"
       - alert: KubeHpaMaxedOut
         expr: |
           max by (namespace, horizontalpodautoscaler) (
@@ -270,6 +326,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "HorizontalPodAutoscaler {{ $labels.namespace }}/{{ $labels.horizontalpodautoscaler }} cannot add replicas: it has reached its maximum"
+          description: >-
+            More load will slow the application down.
+            If `kubectl -n {{ $labels.namespace }} describe hpa {{ $labels.horizontalpodautoscaler }}` shows real load, raise maxReplicas.
+          runbook_url: "{{ $externalURL }}/runbooks/kubehpamaxedout"
       - alert: KubeHpaReplicasMismatch
         expr: |
           max by (namespace, horizontalpodautoscaler) (
@@ -281,6 +341,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "HorizontalPodAutoscaler {{ $labels.namespace }}/{{ $labels.horizontalpodautoscaler }} does not reach the number of replicas that it wants"
+          description: >-
+            The application does not follow its load.
+            `kubectl -n {{ $labels.namespace }} describe hpa {{ $labels.horizontalpodautoscaler }}` shows whether the autoscaler can scale its target.
+          runbook_url: "{{ $externalURL }}/runbooks/kubehpareplicasmismatch"
       - alert: KubePdbNotEnoughHealthyPods
         expr: |
           max by (namespace, poddisruptionbudget) (
@@ -292,6 +356,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "PodDisruptionBudget {{ $labels.namespace }}/{{ $labels.poddisruptionbudget }} lacks {{ $value }} healthy pods"
+          description: >-
+            The nodes of its pods cannot be drained.
+            Repair the pods, or correct the budget: `kubectl -n {{ $labels.namespace }} describe pdb {{ $labels.poddisruptionbudget }}`.
+          runbook_url: "{{ $externalURL }}/runbooks/kubepdbnotenoughhealthypods"
 
   - name: kubernetes-resources
     rules:
@@ -305,6 +373,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Pods request more CPU than the cluster has without its largest node"
+          description: "If that node fails, some pods stay Pending. Add a node, or lower CPU requests that are far above the usage."
+          runbook_url: "{{ $externalURL }}/runbooks/kubecpuovercommit"
       - alert: KubeMemoryOvercommit
         expr: |
           sum(namespace_memory:kube_pod_container_resource_requests:sum)
@@ -315,6 +385,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Pods request more memory than the cluster has without its largest node"
+          description: "If that node fails, some pods stay Pending. Add a node, or lower memory requests that are far above the usage."
+          runbook_url: "{{ $externalURL }}/runbooks/kubememoryovercommit"
       - alert: KubeQuotaAlmostFull
         expr: |
           max by (namespace, resourcequota, resource) (
@@ -325,6 +397,10 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "Namespace {{ $labels.namespace }} uses {{ $value | humanizePercentage }} of its quota for {{ $labels.resource }}"
+          description: >-
+            At the limit, new objects are refused.
+            Raise the quota or delete objects: `kubectl -n {{ $labels.namespace }} describe resourcequota {{ $labels.resourcequota }}`.
+          runbook_url: "{{ $externalURL }}/runbooks/kubequotaalmostfull"
       - alert: KubeQuotaExceeded
         expr: max by (namespace, resourcequota, resource) (kube_resourcequota{type="used"} > ignoring (type) kube_resourcequota{type="hard"})
         for: 15m
@@ -332,6 +408,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Namespace {{ $labels.namespace }} uses more than its quota for {{ $labels.resource }}"
+          description: >-
+            New objects are refused, even pods that replace others.
+            Raise the quota or delete objects: `kubectl -n {{ $labels.namespace }} describe resourcequota {{ $labels.resourcequota }}`.
+          runbook_url: "{{ $externalURL }}/runbooks/kubequotaexceeded"
       - alert: CPUThrottlingHigh
         expr: |
           sum by (namespace, pod, container) (increase(container_cpu_cfs_throttled_periods_total{container!=""}[5m]))
@@ -341,6 +421,8 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "{{ $labels.namespace }}/{{ $labels.pod }}: container {{ $labels.container }} is throttled in {{ $value | humanizePercentage }} of all periods"
+          description: "The container waits for CPU time even if its node has some. If it is too slow, raise or remove the CPU limit of {{ $labels.container }}."
+          runbook_url: "{{ $externalURL }}/runbooks/cputhrottlinghigh"
 
   # The kubelet of each node that mounts a volume reports it, so these alerts name the claim and no node.
   - name: kubernetes-storage
@@ -361,6 +443,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The volume of {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its space left"
+          description: "Writes fail when the volume is full. Expand the claim {{ $labels.persistentvolumeclaim }}, or delete data."
+          runbook_url: "{{ $externalURL }}/runbooks/kubepersistentvolumefillingup"
       - alert: KubePersistentVolumeFillingUp
         expr: |
           min by (namespace, persistentvolumeclaim) (kubelet_volume_stats_available_bytes / (kubelet_volume_stats_capacity_bytes > 0)) < 0.15
@@ -371,6 +455,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The volume of {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} will be full within four days"
+          description: "Writes fail when the volume is full. Expand the claim {{ $labels.persistentvolumeclaim }}, or delete data."
+          runbook_url: "{{ $externalURL }}/runbooks/kubepersistentvolumefillingup"
       - alert: KubePersistentVolumeInodesFillingUp
         expr: |
           min by (namespace, persistentvolumeclaim) (kubelet_volume_stats_inodes_free / (kubelet_volume_stats_inodes > 0)) < 0.03
@@ -380,6 +466,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "The volume of {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} has {{ $value | humanizePercentage }} of its inodes left"
+          description: "Without inodes, no file can be created, even if there is space. Delete small files from {{ $labels.persistentvolumeclaim }}."
+          runbook_url: "{{ $externalURL }}/runbooks/kubepersistentvolumeinodesfillingup"
       - alert: KubePersistentVolumeInodesFillingUp
         expr: |
           min by (namespace, persistentvolumeclaim) (kubelet_volume_stats_inodes_free / (kubelet_volume_stats_inodes > 0)) < 0.15
@@ -390,6 +478,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The volume of {{ $labels.namespace }}/{{ $labels.persistentvolumeclaim }} will have no inodes left within four days"
+          description: "Without inodes, no file can be created, even if there is space. Delete small files from {{ $labels.persistentvolumeclaim }}."
+          runbook_url: "{{ $externalURL }}/runbooks/kubepersistentvolumeinodesfillingup"
       - alert: KubePersistentVolumeErrors
         expr: max by (persistentvolume, phase) (kube_persistentvolume_status_phase{phase=~"Failed|Pending"}) == 1
         for: 5m
@@ -397,6 +487,8 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "PersistentVolume {{ $labels.persistentvolume }} is {{ $labels.phase }}"
+          description: "No pod can use the volume. `kubectl describe pv {{ $labels.persistentvolume }}` shows the reason."
+          runbook_url: "{{ $externalURL }}/runbooks/kubepersistentvolumeerrors"
 
   - name: kubernetes-nodes
     rules:
@@ -418,6 +510,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.node }} has not been ready for 15 minutes"
+          description: "The node gets no new pods, and its pods may be unreachable. The conditions in `kubectl describe node {{ $labels.node }}` show why."
+          runbook_url: "{{ $externalURL }}/runbooks/kubenodenotready"
       - alert: KubeNodeReadinessFlapping
         expr: |
           max by (node) (changes(kube_node_status_condition{condition="Ready", status="true"}[15m])) > 2
@@ -427,6 +521,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.node }} keeps changing between ready and not ready"
+          description: "Its pods keep leaving their Services. Check the network and the load of {{ $labels.node }}, and the log of its kubelet."
+          runbook_url: "{{ $externalURL }}/runbooks/kubenodereadinessflapping"
       - alert: KubeNodePressure
         expr: max by (node, condition) (kube_node_status_condition{condition=~".*Pressure", status="true"}) == 1
         for: 10m
@@ -434,6 +530,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.node }} reports {{ $labels.condition }} and may evict pods"
+          description: >-
+            New pods avoid the node, and running ones may be stopped.
+            Run `kubectl describe node {{ $labels.node }}`, and find what uses up the resource.
+          runbook_url: "{{ $externalURL }}/runbooks/kubenodepressure"
       # The counter appears with the first eviction, which increase() does not see.
       - alert: KubeNodeEviction
         expr: |
@@ -444,6 +544,10 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "Node {{ $labels.node }} has evicted pods because of {{ $labels.eviction_signal }}"
+          description: >-
+            The evicted pods were stopped, and must start again elsewhere.
+            Compare the requests in `kubectl describe node {{ $labels.node }}` with what the pods use.
+          runbook_url: "{{ $externalURL }}/runbooks/kubenodeeviction"
       # Serverless platforms give each pod a node of its own.
       - alert: KubeletTooManyPods
         expr: |
@@ -455,6 +559,8 @@ groups:
         labels: {severity: info}
         annotations:
           summary: "Node {{ $labels.node }} runs {{ $value | humanizePercentage }} of the pods that it can run"
+          description: "At its limit, {{ $labels.node }} takes no more pods, even if it has CPU and memory left. Add a node."
+          runbook_url: "{{ $externalURL }}/runbooks/kubelettoomanypods"
       # The highest bucket ends at 10 s.
       - alert: KubeletPlegDurationHigh
         expr: node_quantile:kubelet_pleg_relist_duration_seconds:histogram_quantile{quantile="0.99"} >= 10
@@ -462,24 +568,34 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The container runtime of node {{ $labels.node }} takes {{ $value | humanizeDuration }} or more to list its containers"
+          description: "The node may soon become not ready. Check whether the disk or the CPU of {{ $labels.node }} is overloaded."
+          runbook_url: "{{ $externalURL }}/runbooks/kubeletplegdurationhigh"
       - alert: KubeletPodStartUpLatencyHigh
         expr: histogram_quantile(0.99, sum by (node, le) (rate(kubelet_pod_start_sli_duration_seconds_bucket[10m]))) > 60
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "Pods on node {{ $labels.node }} take up to {{ $value | humanizeDuration }} to start"
+          description: "Rollouts and recoveries are slow. The events of new pods on {{ $labels.node }} show whether they wait for volumes or the network."
+          runbook_url: "{{ $externalURL }}/runbooks/kubeletpodstartuplatencyhigh"
       - alert: KubeletClientCertificateExpiration
         expr: min by (node) (kubelet_certificate_manager_client_ttl_seconds) < 7 * 24 * 3600
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "The client certificate of the kubelet on {{ $labels.node }} expires in {{ $value | humanizeDuration }}"
+          description: "The node then becomes not ready. Read the log of the kubelet on {{ $labels.node }}, and look for pending requests with `kubectl get csr`."
+          runbook_url: "{{ $externalURL }}/runbooks/kubeletclientcertificateexpiration"
       - alert: KubeletServerCertificateExpiration
         expr: min by (node) (kubelet_certificate_manager_server_ttl_seconds) < 7 * 24 * 3600
         for: 15m
         labels: {severity: warning}
         annotations:
           summary: "The server certificate of the kubelet on {{ $labels.node }} expires in {{ $value | humanizeDuration }}"
+          description: >-
+            `kubectl logs` and `kubectl exec` may then fail for its pods.
+            Find the request of {{ $labels.node }} with `kubectl get csr`, and approve it.
+          runbook_url: "{{ $externalURL }}/runbooks/kubeletservercertificateexpiration"
       # A request that nobody approves fails only every 15 minutes.
       - alert: KubeletClientCertificateRenewalErrors
         expr: max by (node) (increase(kubelet_certificate_manager_client_expiration_renew_errors[20m])) > 0
@@ -487,9 +603,15 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The kubelet on {{ $labels.node }} fails to renew its client certificate"
+          description: "The node becomes not ready when the certificate expires. Read the log of the kubelet on {{ $labels.node }}."
+          runbook_url: "{{ $externalURL }}/runbooks/kubeletclientcertificaterenewalerrors"
       - alert: KubeletServerCertificateRenewalErrors
         expr: max by (node) (increase(kubelet_server_expiration_renew_errors[20m])) > 0
         for: 30m
         labels: {severity: warning}
         annotations:
           summary: "The kubelet on {{ $labels.node }} fails to renew its server certificate"
+          description: >-
+            Without a valid certificate, `kubectl logs` and `kubectl exec` may fail for its pods.
+            Find the request of {{ $labels.node }} with `kubectl get csr`, and approve it.
+          runbook_url: "{{ $externalURL }}/runbooks/kubeletservercertificaterenewalerrors"

@@ -72,6 +72,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }}: {{ $labels.mountpoint }} has {{ $value | humanizePercentage }} of its space left"
+          description: >-
+            Writes fail when it is full, and the kubelet may evict pods before.
+            Free space on {{ $labels.device }}, for example by deleting unused images and old logs.
+          runbook_url: "{{ $externalURL }}/runbooks/nodefilesystemalmostoutofspace"
       - alert: NodeFilesystemAlmostOutOfSpace
         expr: |
           max without (namespace, pod) (
@@ -84,6 +88,10 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Node {{ $labels.instance }}: {{ $labels.mountpoint }} has {{ $value | humanizePercentage }} of its space left"
+          description: >-
+            Writes fail when it is full, and the kubelet may evict pods before.
+            Free space on {{ $labels.device }}, for example by deleting unused images and old logs.
+          runbook_url: "{{ $externalURL }}/runbooks/nodefilesystemalmostoutofspace"
       - alert: NodeFilesystemSpaceFillingUp
         expr: |
           max without (namespace, pod) (
@@ -97,6 +105,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }}: {{ $labels.mountpoint }} will be full within a day"
+          description: "Writes will then fail. Find what grows with `du -x {{ $labels.mountpoint }}` on {{ $labels.instance }}."
+          runbook_url: "{{ $externalURL }}/runbooks/nodefilesystemspacefillingup"
       - alert: NodeFilesystemAlmostOutOfFiles
         expr: |
           max without (namespace, pod) (
@@ -109,6 +119,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }}: {{ $labels.mountpoint }} has {{ $value | humanizePercentage }} of its inodes left"
+          description: >-
+            Without inodes, no file can be created, even if there is space.
+            Find the small files with `du -x --inodes {{ $labels.mountpoint }}` on {{ $labels.instance }}.
+          runbook_url: "{{ $externalURL }}/runbooks/nodefilesystemalmostoutoffiles"
       - alert: NodeMemoryHighUtilization
         expr: max without (namespace, pod) (instance:node_memory_utilisation:ratio > 0.9)
         for: 15m
@@ -116,6 +130,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its memory"
+          description: "Pods may soon be evicted or killed. Move pods away from {{ $labels.instance }}, and set memory requests where they are missing."
+          runbook_url: "{{ $externalURL }}/runbooks/nodememoryhighutilization"
       - alert: NodeSystemSaturation
         expr: max without (namespace, pod) (instance:node_load1_per_cpu:ratio > 2)
         for: 15m
@@ -123,6 +139,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }} has a load of {{ $value | humanize }} for each CPU"
+          description: "Processes wait, so that all pods of the node are slow. Check whether {{ $labels.instance }} lacks CPU time or waits for a disk."
+          runbook_url: "{{ $externalURL }}/runbooks/nodesystemsaturation"
       - alert: NodeDiskIOSaturation
         expr: max without (namespace, pod) (instance_device:node_disk_io_time_weighted_seconds:rate5m > 10)
         for: 30m
@@ -130,6 +148,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }}: {{ $value | humanize }} requests wait for disk {{ $labels.device }} on average"
+          description: "Everything that uses this disk is slow. Find the pod that reads or writes most on {{ $labels.instance }}."
+          runbook_url: "{{ $externalURL }}/runbooks/nodediskiosaturation"
       - alert: NodeNetworkErrors
         expr: |
           max without (namespace, pod) (
@@ -142,6 +162,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }}: {{ $value | humanizePercentage }} of the packets of {{ $labels.device }} have errors"
+          description: "Connections of the node are slow or break. Check the cable, the driver and the MTU of {{ $labels.device }}."
+          runbook_url: "{{ $externalURL }}/runbooks/nodenetworkerrors"
       - alert: NodeClockNotSynchronising
         expr: |
           max without (namespace, pod) (
@@ -153,6 +175,10 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The clock of node {{ $labels.instance }} is not synchronised"
+          description: >-
+            The clock drifts, which makes timestamps and the checks of certificates wrong.
+            Check chronyd or systemd-timesyncd on {{ $labels.instance }}.
+          runbook_url: "{{ $externalURL }}/runbooks/nodeclocknotsynchronising"
       - alert: NodeHighNumberConntrackEntriesUsed
         expr: max without (namespace, pod) (node_nf_conntrack_entries{job="node-exporter"} / node_nf_conntrack_entries_limit > 0.75)
         for: 5m
@@ -160,6 +186,8 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Node {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its connection tracking entries"
+          description: "When the table is full, new connections fail. Raise net.netfilter.nf_conntrack_max on {{ $labels.instance }}."
+          runbook_url: "{{ $externalURL }}/runbooks/nodehighnumberconntrackentriesused"
       - alert: NodeFileDescriptorLimit
         expr: max without (namespace, pod) (node_filefd_allocated{job="node-exporter"} / node_filefd_maximum > 0.9)
         for: 15m
@@ -167,3 +195,5 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "Node {{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors"
+          description: "At the limit, no process can open a file or a connection. Find the process on {{ $labels.instance }} that has the most open files."
+          runbook_url: "{{ $externalURL }}/runbooks/nodefiledescriptorlimit"
