@@ -90,7 +90,7 @@ ingester: {}
 querier: {}
 ruler: {}
 certificates: {}
-# Runs in upgrades that Helm cannot apply alone, such as that to larger volumes.
+# Runs in upgrades that Helm cannot apply alone, such as that to larger volumes. `helm test` uses its image, too.
 upgradeJob:
   image:
     registry: registry.k8s.io
@@ -149,6 +149,11 @@ remoteWrite: []
 extraConfig: {}
 # Rule files of your own, by name: --set-file ruleFiles.shop=shop.yml
 ruleFiles: {}
+defaultRules:
+  # Shipped alerts to switch off, such as {KubeJobFailed: true}.
+  disabled: {}
+  # The name of an alert is appended in lower case. By default, the queriers serve the runbooks.
+  runbookUrl: ""
 # Mounted at /etc/prometheus/secrets/NAME and /etc/prometheus/configmaps/NAME.
 secrets: []
 configMaps: []
@@ -184,6 +189,11 @@ import:
 alertmanager:
   enabled: true
   replicas: 2
+  # A Secret with the key alertmanager.yml, in place of alertmanagerConfig.
+  existingSecret: ""
+  # Without it, silences are lost when all Alertmanagers stop at once. It takes a size (1Gi) and a storageClassName.
+  persistentVolume:
+    enabled: false
   image:
     registry: quay.io
     repository: prometheus/alertmanager
@@ -192,9 +202,23 @@ alertmanager:
 alertmanagerConfig: null
 dashboards:
   enabled: true
+  # The namespace of another Grafana, whose sidecar loads the dashboards and the data source.
+  namespace: ""
+  # The scrape interval, as Grafana calls it.
+  timeInterval: 15s
+  # A second data source for Pleiades, as Grafana's default, for dashboards that expect this name or uid. It is left out in shadow mode.
+  defaultDatasource:
+    name: ""
+    uid: ""
 grafana:
   enabled: true
   replicas: 1
+  admin:
+    # A Secret with admin-user and admin-password. Visitors must then log in, and with teams they read all series.
+    existingSecret: ""
+  # Without it, users and own dashboards are lost with the pod. It takes a size (1Gi) and a storageClassName.
+  persistence:
+    enabled: false
   image:
     repository: grafana/grafana
     tag: 13.1.3

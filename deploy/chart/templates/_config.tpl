@@ -42,12 +42,15 @@
   {{- if .Values.alertmanager.enabled }}
     {{- $_ := set $config "alerting" $alerting }}
   {{- end }}
-  {{- range $name, $_ := omit (.Values.ruleFiles | default dict) "pleiades" }}
+  {{- range $name, $_ := omit (.Values.ruleFiles | default dict) "pleiades" "targets" }}
     {{- $_ := set $config "rule_files" (append $config.rule_files (print $name ".rules.yml")) }}
   {{- end }}
 {{- end }}
 {{- /* The namespace of each job that has pods in this release. */}}
 {{- $namespaces := dict "pleiades" "" }}
+{{- if .Values.alertmanager.enabled }}
+  {{- $_ := set $namespaces "pleiades-alertmanager" "" }}
+{{- end }}
 {{- if .Values.kubeStateMetrics.enabled }}
   {{- $_ := set $namespaces "kube-state-metrics" .Release.Namespace }}
   {{- $_ = set $namespaces "kube-state-metrics-telemetry" .Release.Namespace }}

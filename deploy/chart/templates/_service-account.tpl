@@ -23,6 +23,7 @@
 {{- $withToken := list "discoverer" "ingester" "certificates" "kubeStateMetrics" }}
 {{- if $root.Values.teams.enabled }}{{ $withToken = append $withToken "querier" }}{{ end }}
 {{- if include "pleiades.teams.acceptsTokens" $root }}{{ $withToken = append $withToken "import" }}{{ end }}
+{{- if include "pleiades.grafana.hasToken" $root }}{{ $withToken = append $withToken "grafana" }}{{ end }}
 {{- if or $annotations (has (index . 1) $withToken) -}}
 apiVersion: v1
 kind: ServiceAccount

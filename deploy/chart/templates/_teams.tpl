@@ -32,11 +32,42 @@
 {{- end }}
 {{- end }}
 
-{{/* The Secret with the login of Grafana's data source. Grafana is open to everybody, so it must not get a login that passes the teams. */}}
+{{/* The Secret with the password of Grafana's data source. Grafana may be open to everybody, so it must not get one that passes the teams. */}}
 {{- define "pleiades.grafana.secret" }}
 {{- if .Values.teams.grafanaSecret }}
   {{- .Values.teams.grafanaSecret }}
 {{- else if not (include "pleiades.teams.isEnforced" .) }}
   {{- .Values.web.basicAuthSecret }}
+{{- end }}
+{{- end }}
+
+{{/* Not empty if the chart's Grafana reads all series with a token. Only a Grafana that requires a login gets one. */}}
+{{- define "pleiades.grafana.hasToken" }}
+{{- if and .Values.grafana.enabled .Values.grafana.admin.existingSecret (not .Values.teams.grafanaSecret) }}
+  {{- include "pleiades.teams.acceptsTokens" . }}
+{{- end }}
+{{- end }}
+
+{{/* What to do if the teams let the chart's Grafana read nothing, and otherwise empty. */}}
+{{- define "pleiades.grafana.lockOut" }}
+{{- if and .Values.grafana.enabled (include "pleiades.teams.isEnforced" .) (not .Values.teams.grafanaSecret) (not (include "pleiades.grafana.hasToken" .)) }}
+  {{- if not (omit (include "pleiades.teams.file" . | fromYaml) "metrics_readers" | toJson | contains `"anonymous"`) }}
+    {{- print "With teams, Grafana shows no series, since its data source has no login: " }}
+    {{- if include "pleiades.teams.acceptsTokens" . }}
+      {{- print "set grafana.admin.existingSecret to a Secret with admin-user and admin-password, so that those who log in to Grafana read all series. Or " }}
+    {{- end }}
+    {{- print "set teams.grafanaSecret to the password of a user of the teams file, or grafana.enabled=false" }}
+  {{- end }}
+{{- end }}
+{{- end }}
+
+{{/* Refuses the installation or upgrade that would lock Grafana out. A release that already runs like that, or is only rendered, keeps working. */}}
+{{- define "pleiades.grafana.refuseLockOut" }}
+{{- with $advice := include "pleiades.grafana.lockOut" . }}
+  {{- $namespace := $.Release.Namespace }}
+  {{- $querier := lookup "apps/v1" "Deployment" $namespace (print $.Prefix "querier") }}
+  {{- $wasEnforced := and (lookup "v1" "ConfigMap" $namespace (print $.Fullname "-teams")) (not (toJson $querier.spec | contains "--teams.dry-run")) }}
+  {{- $hadGrafana := lookup "apps/v1" "Deployment" $namespace (print $.Prefix "grafana") }}
+  {{- if and (lookup "v1" "Namespace" "" "default") (not (and $wasEnforced $hadGrafana)) }}{{ fail $advice }}{{ end }}
 {{- end }}
 {{- end }}

@@ -1,11 +1,9 @@
 {{- include "pleiades.init" . }}
-{{- $files := dict "prometheus.yml" (include "pleiades.config" .) }}
-{{- range $path, $_ := .Files.Glob "files/rules/*" }}
-  {{- $_ := set $files (base $path) ($.Files.Get $path) }}
-{{- end }}
+{{- $files := include "pleiades.rules.shipped" . | fromJson }}
 {{- range $name, $rules := .Values.ruleFiles }}
-  {{- $_ := set $files (print $name ".rules.yml") (include "pleiades.file" $rules) }}
+  {{- $_ := set $files (print $name ".rules.yml") (include "pleiades.rules.own" (list $name $rules)) }}
 {{- end }}
+{{- $_ := set $files "prometheus.yml" (include "pleiades.config" .) }}
 apiVersion: v1
 kind: ConfigMap
 {{ include "pleiades.metadata" (list . (print .Fullname "-config")) }}

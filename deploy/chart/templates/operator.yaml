@@ -29,6 +29,10 @@ rules:
   - apiGroups: [""]
     resources: [secrets, configmaps]
     verbs: [get]
+  # An invalid object gets an Event, which `kubectl describe` shows.
+  - apiGroups: [events.k8s.io]
+    resources: [events]
+    verbs: [create]
 ---
 {{ include "pleiades.clusterRoleBinding" (list . $role (print .Fullname "-discoverer")) }}
 {{- end }}

@@ -91,11 +91,13 @@ spec:
             httpGet:
               path: /-/ready
               port: http
+            timeoutSeconds: 5
           livenessProbe:
             httpGet:
               path: /-/healthy
               port: http
-            failureThreshold: 6
+            timeoutSeconds: 10
+            failureThreshold: 18
           resources:
             requests:
               cpu: 10m

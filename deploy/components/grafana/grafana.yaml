@@ -50,6 +50,7 @@ spec:
             httpGet:
               path: /api/health
               port: http
+            timeoutSeconds: 5
           resources:
             requests:
               cpu: 50m

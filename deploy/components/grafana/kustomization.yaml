@@ -1,5 +1,5 @@
 # Grafana with Pleiades as its data source and the dashboards of components/dashboards. Visitors can view everything without
-# a login, and change nothing. docs/getting-started/install.md describes how to create an administrator.
+# a login, and change nothing. components/grafana-login requires a login, and creates an administrator.
 apiVersion: kustomize.config.k8s.io/v1alpha1
 kind: Component
 resources:

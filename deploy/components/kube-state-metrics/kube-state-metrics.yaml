@@ -98,10 +98,13 @@ spec:
             httpGet:
               path: /readyz
               port: telemetry
+            timeoutSeconds: 5
           livenessProbe:
             httpGet:
               path: /livez
               port: http-metrics
+            timeoutSeconds: 10
+            failureThreshold: 18
           resources:
             requests:
               cpu: 10m

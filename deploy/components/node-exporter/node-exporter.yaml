@@ -61,6 +61,7 @@ spec:
             httpGet:
               path: /
               port: metrics
+            timeoutSeconds: 5
           resources:
             requests:
               cpu: 20m

@@ -91,10 +91,13 @@ spec:
             httpGet:
               path: /ready
               port: http
+            timeoutSeconds: 5
           livenessProbe:
             httpGet:
               path: /ping
               port: http
+            timeoutSeconds: 10
+            failureThreshold: 18
           resources:
             requests:
               cpu: 10m

@@ -13,9 +13,22 @@ configMapGenerator:
   - name: pleiades-operator
     files:
       - prometheus.yaml
+  # Only a source for the replacement. It is not rendered.
+  - name: pleiades-fallback
+    literals:
+      - "mark=# pleiades:fallback"
+    options:
+      annotations: {config.kubernetes.io/local-config: "true"}
 generatorOptions:
   # Discoverers watch the mounted volume and reload the object when it changes.
   disableNameSuffixHash: true
+# With this first line, alerts such as Watchdog and TargetDown yield to a PrometheusRule that has them.
+replacements:
+  - source: {kind: ConfigMap, name: pleiades-fallback, fieldPath: data.mark}
+    targets:
+      - select: {kind: ConfigMap, name: pleiades-config}
+        fieldPaths: ["data.[targets.rules.yml]"]
+        options: {delimiter: "\n", index: -1, create: true}
 patches:
   - target:
       kind: StatefulSet

@@ -7,7 +7,7 @@ mod teams;
 mod version;
 
 use std::{
-    collections::BTreeSet,
+    collections::{BTreeMap, BTreeSet},
     path::{Path, PathBuf},
     process::Command,
 };
@@ -24,12 +24,14 @@ fn deploy_dir() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("../deploy")
 }
 
-const OVERLAYS: [&str; 5] = [
+const OVERLAYS: [&str; 7] = [
     "default",
     "complete",
     "operator",
     "shadow",
     "kube-prometheus",
+    "kube-prometheus-stack",
+    "kube-prometheus-stack-shadow",
 ];
 
 /// Renders an overlay with `kubectl kustomize`.
@@ -195,7 +197,7 @@ fn all_objects_can_be_applied_again() {
 
 #[test]
 fn no_overlay_enables_calls_that_change_something() {
-    for overlay in ["complete", "default", "kube-prometheus", "operator"] {
+    for overlay in OVERLAYS.iter().filter(|name| !name.ends_with("shadow")) {
         for workload in workloads(&render(overlay)) {
             let container = container(workload).to_string();
             for setting in ["--web.enable-", "PLEIADES_WEB_ENABLE_"] {
@@ -246,6 +248,44 @@ fn there_are_at_least_as_many_ingesters_as_copies() {
     assert!(named("StatefulSet", "ingester")["metadata"]["annotations"].is_null());
 }
 
+/// Loads the files of a ConfigMap as discoverers do, beside the files that they have `generated` from custom resources.
+fn load_with(files: &Value, generated: BTreeMap<String, String>) -> Config {
+    let volume = tempfile::tempdir().unwrap();
+    for (name, text) in files.as_object().unwrap() {
+        std::fs::write(volume.path().join(name), text.as_str().unwrap()).unwrap();
+    }
+    let bundle = Bundle {
+        generated,
+        ..Bundle::load(&volume.path().join("prometheus.yml")).unwrap()
+    };
+    cluster::read_config(&bundle).unwrap()
+}
+
+/// Returns the files of the ConfigMap with the configuration.
+fn files(objects: &[Value]) -> &Value {
+    &named(objects, "ConfigMap", "pleiades-config")["data"]
+}
+
+/// Loads the configuration among `objects` as discoverers do.
+fn load(objects: &[Value]) -> Config {
+    load_with(files(objects), BTreeMap::new())
+}
+
+fn rule_names(config: &Config) -> Vec<String> {
+    let rules = config.rule_groups.iter().flat_map(|group| &group.rules);
+    rules.map(|rule| rule.name().to_owned()).collect()
+}
+
+/// Returns the first example in YAML on a page of `docs/getting-started` that contains `text`.
+fn example(page: &str, text: &str) -> String {
+    let page = deploy_dir().join("../docs/getting-started").join(page);
+    let page = std::fs::read_to_string(page).unwrap();
+    let examples = page.split("```yaml\n").skip(1);
+    let mut examples = examples.filter_map(|rest| rest.split("```").next());
+    let found = examples.find(|example| example.contains(text));
+    found.unwrap().to_owned()
+}
+
 /// Loads a `prometheus.yml` and the rule files as the ConfigMap has them, all in one directory.
 fn configuration(file: &str) -> Config {
     let folder = tempfile::tempdir().unwrap();
@@ -270,7 +310,7 @@ fn the_configurations_are_valid_and_have_rules() {
     };
     let all = testdata::files(&deploy_dir().join("base/rules"), ".rules.yml");
     assert_eq!(rule_files("base/prometheus.yml").len(), all.len());
-    let own = BTreeSet::from(["pleiades.rules.yml".to_owned()]);
+    let own = BTreeSet::from(["pleiades.rules.yml", "targets.rules.yml"].map(str::to_owned));
     assert_eq!(rule_files("components/operator/prometheus.yml"), own);
 }
 
@@ -324,6 +364,29 @@ fn pods_are_restricted_and_images_pinned() {
             }
         }
     }
+}
+
+/// With the default of one second, the kubelet kills a pod on a busy node.
+#[test]
+fn probes_wait_for_a_slow_answer() {
+    let text =
+        "resources:\n- deploy/overlays/complete\ncomponents:\n- deploy/components/oauth2-proxy\n";
+    for workload in all_workloads(&render_overlay(text, &[])) {
+        for (field, probe) in container(workload).as_object().unwrap() {
+            let is_patient = probe["timeoutSeconds"].as_u64() >= Some(5);
+            let name = &workload["metadata"]["name"];
+            assert!(is_patient || !field.ends_with("Probe"), "{name}: {field}");
+        }
+    }
+}
+
+#[test]
+fn discoverers_may_create_events_about_custom_resources() {
+    let objects = render("operator");
+    let rules = named(&objects, "ClusterRole", "pleiades-operator")["rules"].as_array();
+    let rule =
+        json!({"apiGroups": ["events.k8s.io"], "resources": ["events"], "verbs": ["create"]});
+    assert!(rules.unwrap().contains(&rule));
 }
 
 /// The number of series that the manifests are sized for.
@@ -395,12 +458,9 @@ fn the_autoscaling_component_removes_the_number_of_ingesters() {
 
 #[test]
 fn the_documented_overlay_renders() {
-    let page =
-        std::fs::read_to_string(deploy_dir().join("../docs/getting-started/install.md")).unwrap();
-    let example = page.split("```yaml\n").nth(1).unwrap();
-    let example = example.split("```").next().unwrap();
+    let example = example("install.md", "# kustomization.yaml");
     let files = ["prometheus.yml", "shop.rules.yml", "alertmanager.yml"];
-    let objects = render_overlay(example, &files.map(|name| (name, "own")));
+    let objects = render_overlay(&example, &files.map(|name| (name, "own")));
     let config = &named(&objects, "ConfigMap", "pleiades-config")["data"];
     assert_eq!(config["prometheus.yml"], "own");
     assert_eq!(config["shop.rules.yml"], "own");
@@ -411,13 +471,8 @@ fn the_documented_overlay_renders() {
 
 #[test]
 fn the_documented_overlay_sets_up_an_archive() {
-    let page =
-        std::fs::read_to_string(deploy_dir().join("../docs/getting-started/install.md")).unwrap();
-    let mut examples = page
-        .split("```yaml\n")
-        .filter_map(|text| text.split("```").next());
-    let example = examples.find(|text| text.contains("- deploy/components/archive"));
-    let objects = render_overlay(example.unwrap(), &[("bucket.env", "AWS_REGION=a")]);
+    let example = example("install.md", "- deploy/components/archive");
+    let objects = render_overlay(&example, &[("bucket.env", "AWS_REGION=a")]);
     let config = named(&objects, "ConfigMap", "pleiades-archive");
     assert_eq!(config["data"]["retention.yml"], "default: 2y");
     let ingester = container(named(&objects, "StatefulSet", "ingester"));

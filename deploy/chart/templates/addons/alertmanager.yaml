@@ -1,12 +1,23 @@
 {{- include "pleiades.init" . }}
 {{- if .Values.alertmanager.enabled }}
 {{- $name := print .Prefix "alertmanager" }}
+{{- $claims := include "pleiades.alertmanager.claims" . | fromYamlArray }}
+{{- if and .Values.alertmanager.existingSecret .Values.alertmanagerConfig }}
+  {{- fail "alertmanagerConfig has no effect with alertmanager.existingSecret: put it into the key alertmanager.yml of that Secret" }}
+{{- end }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+  {{- if ne (include "pleiades.alertmanager.volume" .spec.volumeClaimTemplates) (include "pleiades.alertmanager.volume" $claims) }}
+    {{- fail (printf "Kubernetes cannot apply a change of alertmanager.persistentVolume to the StatefulSet %[2]s. Run `kubectl -n %[1]s delete statefulset %[2]s --cascade=orphan`, and repeat this upgrade. Then delete the pod %[2]s-0, and each further one when the previous is ready, so that they pass on the silences" $.Release.Namespace $name) }}
+  {{- end }}
+{{- end }}
+{{- if not .Values.alertmanager.existingSecret }}
 apiVersion: v1
 kind: Secret
 {{ include "pleiades.metadata" (list . $name) }}
 type: Opaque
 data:
   alertmanager.yml: {{ include "pleiades.alertmanager.config" . | b64enc }}
+{{- end }}
 ---
 apiVersion: v1
 kind: Service
@@ -34,6 +45,22 @@ spec:
     matchLabels: {{ toJson .Selectors.alertmanager }}
   template:
     {{- include "pleiades.pod" (list . "alertmanager" (include "pleiades.alertmanager.pod" .)) | nindent 4 }}
+  {{- with $claims }}
+  volumeClaimTemplates:
+    {{- toYaml . | nindent 4 }}
+  {{- end }}
+{{- end }}
+
+{{- define "pleiades.alertmanager.claims" }}
+{{- with include "pleiades.addon.claim" (list . "alertmanager" "persistentVolume") }}
+- metadata: {name: data}
+  spec: {{ . }}
+{{- end }}
+{{- end }}
+
+{{/* What tells two lists of claim templates apart. Kubernetes adds defaults, and may change the unit of a size. */}}
+{{- define "pleiades.alertmanager.volume" }}
+{{- range . }}{{ get .spec "storageClassName" }} {{ include "pleiades.quantity" (list "alertmanager.persistentVolume.size" .spec.resources.requests.storage) }}{{ end }}
 {{- end }}
 
 {{- define "pleiades.alertmanager.config" }}
@@ -46,7 +73,9 @@ metadata:
   annotations:
     prometheus.io/scrape: "true"
     prometheus.io/port: "9093"
+    {{- if not .Values.alertmanager.existingSecret }}
     checksum/config: {{ include "pleiades.alertmanager.config" . | sha256sum | quote }}
+    {{- end }}
 spec:
   automountServiceAccountToken: false
   securityContext: {runAsUser: 65534, runAsGroup: 65534, fsGroup: 65534}
@@ -69,9 +98,11 @@ spec:
         - {name: cluster-udp, containerPort: 9094, protocol: UDP}
       readinessProbe:
         httpGet: {path: /-/ready, port: http}
+        timeoutSeconds: 5
       livenessProbe:
         httpGet: {path: /-/healthy, port: http}
-        failureThreshold: 6
+        timeoutSeconds: 10
+        failureThreshold: 18
       resources:
         requests: {cpu: 10m, memory: 32Mi}
         limits: {memory: 256Mi}
@@ -80,7 +111,9 @@ spec:
         - {name: data, mountPath: /alertmanager}
   volumes:
     - name: config
-      secret: {secretName: {{ $name }}, defaultMode: 0440}
+      secret: {secretName: {{ .Values.alertmanager.existingSecret | default $name | quote }}, defaultMode: 0440}
+    {{- if not .Values.alertmanager.persistentVolume.enabled }}
     - name: data
       emptyDir: {}
+    {{- end }}
 {{- end }}

@@ -1,6 +1,11 @@
 {{- include "pleiades.init" . }}
 {{- if .Values.grafana.enabled }}
 {{- $name := print .Prefix "grafana" }}
+{{- $claim := include "pleiades.addon.claim" (list . "grafana" "persistence") }}
+{{- if and $claim (gt (int .Values.grafana.replicas) 1) }}
+  {{- fail "several Grafanas cannot share the database in grafana.persistence: set grafana.replicas=1" }}
+{{- end }}
+{{- include "pleiades.grafana.refuseLockOut" . }}
 apiVersion: v1
 kind: ConfigMap
 {{ include "pleiades.metadata" (list . (include "pleiades.grafana.configMap" .)) }}
@@ -16,12 +21,35 @@ spec:
     - {name: http, port: 3000}
 ---
 {{ include "pleiades.serviceAccount" (list . "grafana") }}
+{{- if include "pleiades.grafana.hasToken" . }}
+{{- $account := include "pleiades.serviceAccount.name" (list . "grafana") }}
+---
+# Kubernetes fills in a token that does not expire, since Grafana reads it only when it starts.
+apiVersion: v1
+kind: Secret
+{{ include "pleiades.metadata" (list . (print $account "-token") (dict "annotations" (dict "kubernetes.io/service-account.name" $account))) }}
+type: kubernetes.io/service-account-token
+---
+{{ include "pleiades.clusterRoleBinding" (list . (print $account .Suffix) $account (print .Fullname "-reader" .Suffix)) }}
+{{- end }}
+{{- with $claim }}
+---
+apiVersion: v1
+kind: PersistentVolumeClaim
+{{ include "pleiades.metadata" (list $ $name (dict "annotations" (dict "helm.sh/resource-policy" "keep"))) }}
+spec: {{ . }}
+{{- end }}
 ---
 apiVersion: apps/v1
 kind: Deployment
 {{ include "pleiades.workloadMetadata" (list . $name "grafana") }}
 spec:
   replicas: {{ .Values.grafana.replicas }}
+  {{- if $claim }}
+  # The new pod needs the volume of the old one.
+  strategy:
+    rollingUpdate: {maxSurge: 0, maxUnavailable: 1}
+  {{- end }}
   selector:
     matchLabels: {{ toJson .Selectors.grafana }}
   template:
@@ -45,6 +73,19 @@ spec:
   containers:
     - name: grafana
       env:
+        {{- if include "pleiades.grafana.hasToken" . }}
+        - name: PLEIADES_TOKEN
+          valueFrom: {secretKeyRef: {name: {{ include "pleiades.serviceAccount.name" (list . "grafana") }}-token, key: token}}
+        {{- end }}
+        {{- with .Values.grafana.admin.existingSecret }}
+        - {name: GF_AUTH_ANONYMOUS_ENABLED, value: "false"}
+        - {name: GF_AUTH_DISABLE_LOGIN_FORM, value: "false"}
+        - {name: GF_SECURITY_DISABLE_INITIAL_ADMIN_CREATION, value: "false"}
+        - name: GF_SECURITY_ADMIN_USER
+          valueFrom: {secretKeyRef: {name: {{ quote . }}, key: admin-user}}
+        - name: GF_SECURITY_ADMIN_PASSWORD
+          valueFrom: {secretKeyRef: {name: {{ quote . }}, key: admin-password}}
+        {{- end }}
         {{- with $web.tlsSecret }}
         - name: PLEIADES_CA
           valueFrom: {secretKeyRef: {name: {{ quote . }}, key: ca.crt}}
@@ -59,6 +100,7 @@ spec:
         - {name: http, containerPort: 3000}
       readinessProbe:
         httpGet: {path: /api/health, port: http}
+        timeoutSeconds: 5
       resources:
         requests: {cpu: 50m, memory: 128Mi}
         limits: {memory: 512Mi}
@@ -80,7 +122,11 @@ spec:
           - configMap: {name: {{ .Fullname }}-dashboards-kubernetes}
           - configMap: {name: {{ .Fullname }}-dashboards-pleiades}
     - name: data
+      {{- if .Values.grafana.persistence.enabled }}
+      persistentVolumeClaim: {claimName: {{ .Prefix }}grafana}
+      {{- else }}
       emptyDir: {}
+      {{- end }}
     - name: tmp
       emptyDir: {}
 {{- end }}

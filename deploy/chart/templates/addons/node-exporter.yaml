@@ -77,6 +77,7 @@ spec:
         httpGet:
           path: /
           port: metrics
+        timeoutSeconds: 5
       resources:
         requests:
           cpu: 20m

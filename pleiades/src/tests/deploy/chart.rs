@@ -1,6 +1,9 @@
 //! The Helm chart in `deploy/chart`, as Helm renders it. `make test-chart` covers what needs an API server.
+mod add_ons;
 mod manifests;
+mod rules;
 mod settings;
+mod stack;
 mod values;
 
 use std::{collections::BTreeMap, fs, process::Command};
@@ -11,11 +14,29 @@ use super::deploy_dir;
 
 /// Returns the output of `helm template` with `values`, or its error. A warning counts as an error.
 fn template(namespace: &str, values: &Value) -> Result<String, String> {
+    helm(["template", "--kube-version=1.34.0"], namespace, values)
+}
+
+/// Returns what `helm install` prints for the user, in a cluster without custom resources.
+fn notes(values: &Value) -> String {
+    let output = helm(["install", "--dry-run=client"], "pleiades", values).unwrap();
+    output.rsplit_once("\nNOTES:\n").unwrap().1.to_owned()
+}
+
+/// Asserts that the values of each case are refused with an error that contains its text.
+fn assert_refused(cases: &Value) {
+    for case in cases.as_array().unwrap() {
+        let error = template("pleiades", &case[0]).err().unwrap_or_default();
+        assert!(error.contains(case[1].as_str().unwrap()), "{case}: {error}");
+    }
+}
+
+fn helm(command: [&str; 2], namespace: &str, values: &Value) -> Result<String, String> {
     let file = tempfile::NamedTempFile::new().unwrap();
     fs::write(&file, values.to_string()).unwrap();
     let output = Command::new(testdata::program("helm"))
-        .args(["template", "--kube-version=1.34.0", "--namespace"])
-        .args([namespace, "release", "--values"])
+        .args(command)
+        .args(["--namespace", namespace, "release", "--values"])
         .args([file.path(), &deploy_dir().join("chart")])
         .env("KUBECONFIG", "")
         .output()

@@ -63,13 +63,18 @@ const SECOND_RELEASE: [(&str, &str); 3] = [
     ),
 ];
 
-/// What the page of Pleiades lacks, since the recorded cluster had no teams.
-const OF_TEAMS: &str = r#"pleiades_team_active_series{team="shop"} 900
+/// What the page of Pleiades lacks, since the recorded cluster had no teams, no custom resources and no faults.
+const UNRECORDED: &str = r#"pleiades_team_active_series{team="shop"} 900
 pleiades_team_series_limit{team="shop"} 1000
 pleiades_team_refused_series_total{team="shop"} 0
 pleiades_team_query_seconds_total{team="shop"} 1
 pleiades_querier_refused_requests_total{reason="forbidden"} 1
-pleiades_querier_ignored_tenant_headers_total 0"#;
+pleiades_querier_ignored_tenant_headers_total 0
+pleiades_operator_invalid{kind="PrometheusRule",object_namespace="shop",name="cart",kept="true"} 1
+pleiades_operator_unreadable{kind="Probe",reason="not_installed"} 1
+pleiades_operator_skipped 0
+pleiades_discoverer_member_missing{member="ingester-2",role="ingester"} 1
+pleiades_ingester_disk_full 0"#;
 
 /// The time of the queries: two hours after the first samples.
 const NOW: Timestamp = Timestamp::from_millis(7_200_000);
@@ -96,7 +101,7 @@ impl Storage {
             let mut script = format!("load {}s\n", STEP / 1000);
             for line in page
                 .lines()
-                .chain(OF_TEAMS.lines().filter(|_| name == "pleiades"))
+                .chain(UNRECORDED.lines().filter(|_| name == "pleiades"))
                 .chain([&*up])
                 .filter(|line| !line.starts_with('#'))
             {

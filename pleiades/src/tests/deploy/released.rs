@@ -1,10 +1,9 @@
 //! Overlays and values that were written for a release keep working.
 use std::{collections::BTreeSet, fs};
 
-use config::{Bundle, Config};
 use serde_json::Value;
 
-use super::{OVERLAYS, deploy_dir, named, render, render_overlay};
+use super::{OVERLAYS, deploy_dir, load, named, render, render_overlay, rule_names};
 
 #[test]
 fn released_paths_and_values_exist() {
@@ -70,17 +69,9 @@ fn rules_of(overlay: &str, files: &[(&str, &str)]) -> Vec<String> {
          - {{name: pleiades-config, namespace: pleiades, behavior: merge, files: [{}]}}\n",
         names.join(", ")
     );
-    let objects = render_overlay(&kustomization, files);
-    let volume = tempfile::tempdir().unwrap();
-    let data = &named(&objects, "ConfigMap", "pleiades-config")["data"];
-    for (name, text) in data.as_object().unwrap() {
-        fs::write(volume.path().join(name), text.as_str().unwrap()).unwrap();
-    }
-    let bundle = Bundle::load(&volume.path().join("prometheus.yml")).unwrap();
-    let config: Config = cluster::read_config(&bundle).unwrap();
+    let config = load(&render_overlay(&kustomization, files));
     assert_eq!(config.missing_rule_files, [""; 0]);
-    let rules = config.rule_groups.iter().flat_map(|group| &group.rules);
-    rules.map(|rule| rule.name().to_owned()).collect()
+    rule_names(&config)
 }
 
 #[test]

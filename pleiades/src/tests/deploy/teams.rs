@@ -1,21 +1,9 @@
 //! The component for teams, and the overlays for many clusters.
-use std::{fs, path::Path};
+use std::path::Path;
 
-use config::{Bundle, Config, Teams};
-use serde_json::Value;
+use config::Teams;
 
-use super::{configuration, named, render, render_overlay};
-
-/// Loads the configuration among `objects` as discoverers do.
-fn load(objects: &[Value]) -> Config {
-    let volume = tempfile::tempdir().unwrap();
-    let files = &named(objects, "ConfigMap", "pleiades-config")["data"];
-    for (name, text) in files.as_object().unwrap() {
-        fs::write(volume.path().join(name), text.as_str().unwrap()).unwrap();
-    }
-    let bundle = Bundle::load(&volume.path().join("prometheus.yml")).unwrap();
-    cluster::read_config(&bundle).unwrap()
-}
+use super::{configuration, load, named, render, render_overlay};
 
 #[test]
 fn the_teams_files_are_valid() {

@@ -38,7 +38,7 @@ fn comparable(objects: Vec<Value>) -> BTreeMap<String, Value> {
         match key.as_str() {
             // Helm creates the namespace, and runs the test.
             "Namespace pleiades" => continue,
-            _ if key.ends_with(" pleiades-test") => continue,
+            _ if key.contains(" pleiades-test") => continue,
             "StatefulSet ingester" => {
                 // Only the chart declares the replication factor.
                 remove(&mut object, "/metadata", "annotations");
@@ -50,6 +50,14 @@ fn comparable(objects: Vec<Value>) -> BTreeMap<String, Value> {
             "StatefulSet alertmanager" => {
                 let annotations = "/spec/template/metadata/annotations";
                 remove(&mut object, annotations, "checksum/config");
+            }
+            // Only Helm would delete this claim with its pod.
+            "PersistentVolumeClaim grafana" => {
+                remove(
+                    &mut object,
+                    "/metadata/annotations",
+                    "helm.sh/resource-policy",
+                );
             }
             // Only the chart labels these.
             "Deployment certificates" => remove(&mut object, "/metadata", "labels"),
@@ -63,13 +71,20 @@ fn comparable(objects: Vec<Value>) -> BTreeMap<String, Value> {
             }
             _ => {}
         }
+        // kustomize puts what a patch adds first.
+        if key == "Deployment grafana" {
+            let volumes = object.pointer_mut("/spec/template/spec/volumes");
+            let volumes = volumes.and_then(Value::as_array_mut).unwrap();
+            volumes.sort_by_key(|volume| text(&volume["name"]));
+        }
         let files = object.get_mut("data").and_then(Value::as_object_mut);
         for (name, file) in files.into_iter().flatten() {
             match name.as_str() {
                 // kustomize wraps the lines of base64.
                 "alertmanager.yml" => *file = text(file).replace('\n', "").into(),
                 // The chart formats these files anew.
-                "prometheus.yml" | "prometheus.yaml" | "datasource.yaml" | "retention.yml" => {
+                "prometheus.yml" | "prometheus.yaml" | "datasource.yaml" | "pleiades.yaml"
+                | "retention.yml" => {
                     *file = parse(file);
                 }
                 _ => {}
@@ -88,7 +103,7 @@ fn comparable(objects: Vec<Value>) -> BTreeMap<String, Value> {
     by_name
 }
 
-fn assert_same(values: &Value, kustomization: &str) {
+pub(super) fn assert_same(values: &Value, kustomization: &str) {
     let chart = comparable(render(values));
     let manifests = comparable(render_overlay(kustomization, &[]));
     let names = |objects: &BTreeMap<String, Value>| Vec::from_iter(objects.keys().cloned());
@@ -112,25 +127,32 @@ fn each_switch_equals_a_component() {
     let alertmanagers =
         json!([{"namespace": "monitoring", "name": "alertmanager-main", "port": "web"}]);
     let archive = json!({"url": "s3://YOUR_BUCKET/pleiades", "existingSecret": "pleiades-archive"});
+    let add_ons = json!({
+        "components/alertmanager": {"alertmanager.enabled": true},
+        "components/alertmanager components/alertmanager-secret": {"alertmanager.enabled": true, "alertmanager.existingSecret": "alertmanager-config"},
+        "components/alertmanager components/alertmanager-volume": {"alertmanager.enabled": true, "alertmanager.persistentVolume.enabled": true},
+        "components/grafana": {"grafana.enabled": true},
+        "components/grafana components/grafana-login": {"grafana.enabled": true, "grafana.admin.existingSecret": "grafana-admin"},
+        "components/grafana components/grafana-volume": {"grafana.enabled": true, "grafana.persistence.enabled": true},
+        "components/grafana components/teams components/teams-grafana": {"grafana.enabled": true, "grafana.admin.existingSecret": "grafana-admin", "teams.enabled": true},
+        "components/kube-state-metrics": {"kubeStateMetrics.enabled": true},
+        "components/node-exporter": {"nodeExporter.enabled": true},
+    });
     let switches = json!({
         "components/admin-api": {"enableAdminAPI": true},
-        "components/alertmanager": {"alertmanager.enabled": true},
         "components/archive": {"archive": archive},
         "components/archive components/archive-adopt": {"archive": archive, "archive.adopt": true},
         "components/archive components/archive-read-only": {"archive": archive, "archive.readOnly": true},
         "components/autoscaling": {"autoscaling.enabled": true},
-        "components/grafana": {"grafana.enabled": true},
         "components/http-route": {
             "httpRoute.enabled": true,
             "httpRoute.parentRefs": [{"name": "gateway"}],
             "httpRoute.hostnames": ["metrics.example.com"],
         },
         "components/ingress": {"ingress.enabled": true, "ingress.hosts": ["metrics.example.com"]},
-        "components/kube-state-metrics": {"kubeStateMetrics.enabled": true},
         "components/load-balancer": {"service.type": "LoadBalancer"},
         "components/no-network-policies": {"networkPolicy.enabled": false},
         "components/no-usage-record": {"usage.record": false},
-        "components/node-exporter": {"nodeExporter.enabled": true},
         "components/openshift": {"fixedUsers": false},
         "components/operator": {
             "operator.enabled": true,
@@ -163,7 +185,8 @@ fn each_switch_equals_a_component() {
             crate::tests::deploy::VERSION
         ),
     );
-    for (components, changes) in switches.as_object().unwrap() {
+    let all = [&add_ons, &switches].map(|table| table.as_object().unwrap());
+    for (components, changes) in all.into_iter().flatten() {
         let mut values = alone.clone();
         for (path, value) in changes.as_object().unwrap() {
             values = with(&values, path, value.clone());

@@ -1,14 +1,16 @@
 //! What the chart renders for its settings is valid for Pleiades, and means what the README says.
-use std::{collections::BTreeSet, fs};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fs,
+};
 
 use clap::Parser as _;
-use config::{Bundle, Config};
 use serde_json::{Value, json};
 
 use super::{leaves, parse, render, render_in, with};
 use crate::{
     Cli,
-    tests::deploy::{all_workloads, container, deploy_dir, named},
+    tests::deploy::{all_workloads, container, deploy_dir, load, load_with, named},
 };
 
 /// Returns values in which every switch is on, and every other value has the example of the schema, except for `left_out`.
@@ -32,19 +34,16 @@ fn job<'c>(config: &'c Value, name: &str) -> &'c Value {
     jobs.find(|job| job["job_name"] == name).unwrap()
 }
 
-/// Loads the files of a ConfigMap as discoverers do.
-fn load(files: &Value) -> Config {
-    let volume = tempfile::tempdir().unwrap();
-    for (name, text) in files.as_object().unwrap() {
-        fs::write(volume.path().join(name), text.as_str().unwrap()).unwrap();
-    }
-    let bundle = Bundle::load(&volume.path().join("prometheus.yml")).unwrap();
-    cluster::read_config(&bundle).unwrap()
-}
-
 #[test]
 fn command_lines_and_files_are_valid_with_all_values() {
-    let values = examples(&["archive.readOnly", "config", "import.namespace"]);
+    let values = examples(&[
+        "alertmanager.existingSecret",
+        "archive.readOnly",
+        "config",
+        "dashboards.namespace",
+        "grafana.replicas",
+        "import.namespace",
+    ]);
     let objects = render(&values);
     let mut commands = BTreeSet::new();
     let jobs = objects.iter().filter(|object| object["kind"] == "Job");
@@ -71,7 +70,7 @@ fn command_lines_and_files_are_valid_with_all_values() {
     for has_jobs in [true, false] {
         let objects = render(&with(&values, "kubernetesJobs", has_jobs.into()));
         let files = &named(&objects, "ConfigMap", "metrics-config")["data"];
-        let groups = load(files).rule_groups;
+        let groups = load_with(files, BTreeMap::new()).rule_groups;
         assert!(groups.iter().any(|g| g.file.ends_with("shop.rules.yml")));
         let config = parse(&files["prometheus.yml"]);
         assert_eq!(config["remote_write"], values["remoteWrite"]);
@@ -210,12 +209,13 @@ fn releases_share_no_objects_no_host_port_and_no_exporters() {
 
 #[test]
 fn the_values_in_the_guide_give_valid_configurations() {
-    let page = fs::read_to_string(deploy_dir().join("../docs/getting-started/helm.md")).unwrap();
-    let page = page.replace('…', &"a".repeat(53));
-    let examples = Vec::from_iter(page.split("```yaml\n").skip(1));
-    assert!(!examples.is_empty());
-    for example in examples {
-        let objects = render(&parse(&example.split("```").next().into()));
-        load(&named(&objects, "ConfigMap", "pleiades-config")["data"]);
+    for page in ["../docs/getting-started/helm.md", "chart/README.md"] {
+        let page = fs::read_to_string(deploy_dir().join(page)).unwrap();
+        let page = page.replace('…', &"a".repeat(53));
+        let examples = Vec::from_iter(page.split("```yaml\n").skip(1));
+        assert!(!examples.is_empty());
+        for example in examples {
+            load(&render(&parse(&example.split("```").next().into())));
+        }
     }
 }

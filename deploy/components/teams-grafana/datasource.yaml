@@ -1,0 +1,15 @@
+apiVersion: 1
+datasources:
+  - name: Pleiades
+    uid: pleiades
+    type: prometheus
+    access: proxy
+    url: http://querier.pleiades:9090
+    jsonData:
+      httpMethod: POST
+      prometheusType: Prometheus
+      prometheusVersion: 3.14.0
+      timeInterval: 15s
+      httpHeaderName1: Authorization
+    secureJsonData:
+      httpHeaderValue1: Bearer $PLEIADES_TOKEN

@@ -1,0 +1,106 @@
+//! The logins and volumes of Grafana and Alertmanager. `manifests` compares them with the components.
+use serde_json::{Value, json};
+
+use super::{assert_refused, notes, parse, render, render_in, with};
+use crate::tests::deploy::{container, named};
+
+fn variable<'o>(objects: &'o [Value], name: &str) -> Option<&'o Value> {
+    let env = container(named(objects, "Deployment", "grafana"))["env"].as_array();
+    env?.iter().find(|variable| variable["name"] == name)
+}
+
+#[test]
+fn only_a_grafana_that_requires_a_login_reads_all_teams() {
+    let open = json!({"teams": {"enabled": true}});
+    let closed = with(&open, "grafana.admin.existingSecret", "admin".into());
+    let objects = render_in("b", &closed);
+    let is_open = variable(&objects, "GF_AUTH_ANONYMOUS_ENABLED").unwrap();
+    assert_eq!(is_open["value"], "false");
+
+    // The header of the data source has the token of an account that is bound to the role of readers.
+    let file = &named(&objects, "ConfigMap", "pleiades-datasource")["data"]["datasource.yaml"];
+    let header = &parse(file)["datasources"][0]["secureJsonData"]["httpHeaderValue1"];
+    let name = header.as_str().unwrap().strip_prefix("Bearer $").unwrap();
+    let secret = &variable(&objects, name).unwrap()["valueFrom"]["secretKeyRef"]["name"];
+    let secret = named(&objects, "Secret", secret.as_str().unwrap());
+    let account = &secret["metadata"]["annotations"]["kubernetes.io/service-account.name"];
+    named(&objects, "ServiceAccount", account.as_str().unwrap());
+    let binding = named(&objects, "ClusterRoleBinding", "pleiades-grafana-b");
+    let subject = json!({"kind": "ServiceAccount", "name": account, "namespace": "b"});
+    assert_eq!(binding["subjects"], json!([subject]));
+    let role = binding["roleRef"]["name"].as_str().unwrap();
+    let role = named(&objects, "ClusterRole", role);
+    assert_eq!(role["rules"][0]["apiGroups"][0], "metrics.k8s.io");
+
+    let without_tokens = with(&closed, "teams.config", json!({"admins": ["user:a"]}));
+    for values in [open, without_tokens] {
+        let text = Value::from(render(&values)).to_string();
+        assert!(!text.contains("pleiades-grafana"), "{values}");
+        assert!(!text.contains("PLEIADES_TOKEN"), "{values}");
+    }
+}
+
+/// With an API server, the same text refuses the change. `make test-chart` covers that.
+#[test]
+fn the_notes_say_when_teams_lock_grafana_out() {
+    let teams = json!({"teams": {"enabled": true}});
+    assert!(notes(&teams).contains("set grafana.admin.existingSecret"));
+    let public = json!({"teams": {"a": {"labels": {"a": "b"}, "read": ["anonymous"]}}});
+    for (path, value) in [
+        ("grafana.admin.existingSecret", json!("admin")),
+        ("grafana.enabled", json!(false)),
+        ("teams.config", public),
+    ] {
+        let notes = notes(&with(&teams, path, value));
+        assert!(!notes.contains("Grafana shows no series"), "{path}");
+    }
+}
+
+/// The templates of claims are immutable, so an installed release must not get one unasked.
+#[test]
+fn add_ons_have_volumes_only_on_request() {
+    let values = json!({"storageClassName": "fast"});
+    let objects = render(&values);
+    let alertmanager = named(&objects, "StatefulSet", "alertmanager");
+    assert!(alertmanager["spec"]["volumeClaimTemplates"].is_null());
+    assert!(objects.iter().all(|o| o["kind"] != "PersistentVolumeClaim"));
+
+    let (large, slow) = (
+        json!({"enabled": true, "size": "2Gi"}),
+        json!({"enabled": true, "storageClassName": "slow"}),
+    );
+    let values = with(&values, "alertmanager.persistentVolume", large);
+    let objects = render(&with(&values, "grafana.persistence", slow));
+    let claim = |class: &str, size: &str| json!({"accessModes": ["ReadWriteOnce"], "storageClassName": class, "resources": {"requests": {"storage": size}}});
+    let alertmanager = &named(&objects, "StatefulSet", "alertmanager")["spec"];
+    let template = &alertmanager["volumeClaimTemplates"][0];
+    assert_eq!(template["spec"], claim("fast", "2Gi"));
+    let grafana = named(&objects, "PersistentVolumeClaim", "grafana");
+    assert_eq!(grafana["spec"], claim("slow", "1Gi"));
+}
+
+#[test]
+fn values_without_an_effect_are_refused_with_advice() {
+    assert_refused(&json!([
+        [{"alertmanager": {"existingSecret": "a"}, "alertmanagerConfig": "a"}, "alertmanagerConfig has no effect"],
+        [{"alertmanager": {"persistentVolume": {"size": "2Gi"}}}, "set alertmanager.persistentVolume.enabled=true"],
+        [{"grafana": {"persistence": {"storageClassName": "a"}}}, "set grafana.persistence.enabled=true"],
+        [{"grafana": {"persistence": {"enabled": true}, "replicas": 2}}, "set grafana.replicas=1"],
+        [{"dashboards": {"namespace": "a"}}, "set grafana.enabled=false"],
+        [{"dashboards": {"defaultDatasource": {"uid": "a"}}}, "set dashboards.defaultDatasource.name"],
+        [{"dashboards": {"defaultDatasource": {"name": "pleiades"}}}, "choose another name and uid"],
+    ]));
+}
+
+#[test]
+fn values_of_other_charts_are_refused_with_their_replacement() {
+    assert_refused(&json!([
+        [{"crds": {"enabled": true}}, "prometheus-operator-crds"],
+        [{"grafana": {"adminPassword": "a"}}, "grafana.admin.existingSecret"],
+        [{"grafana": {"sidecar": {}}}, "dashboards.namespace"],
+        [{"grafana": {"ingress": {"enabled": true}}}, "extraObjects"],
+        [{"alertmanager": {"ingress": {"enabled": true}}}, "extraObjects"],
+        [{"alertmanager": {"externalUrl": "http://a"}}, "alertmanager.extraArgs"],
+        [{"alertmanager": {"secrets": ["a"]}}, "alertmanager.extraVolumes"],
+    ]));
+}
