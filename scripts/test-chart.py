@@ -84,6 +84,8 @@ def test_scaled_by_hand() -> None:
     result = release.upgrade_with_job("--reuse-values --set ingesters=4")
     assert release.scale() == (4, 2), result
     assert release.uids("statefulsets") == sets
+    owners = release.get("statefulset/ingester --show-managed-fields")["metadata"]["managedFields"]
+    assert "scale" not in [owner.get("subresource") for owner in owners]
     release.rollback()
     assert release.scale() == (5, 2)
     # The revision before has 4 ingesters.

@@ -27,7 +27,10 @@ The result is empty unless this upgrade changes `replicas`, and server-side appl
 {{- if and $live (ne (toString $live.spec.replicas) (include "pleiades.ingesters.replicas" .)) }}
   {{- $isApplied := false }}
   {{- $isTaken := false }}
+  {{- $kept := list }}
   {{- range $live.metadata.managedFields }}
+    {{- /* An entry of `scale` has no other field. If it stayed without one, it could displace the entry of the next `kubectl scale`. */}}
+    {{- if ne (get . "subresource") "scale" }}{{ $kept = append $kept . }}{{ end }}
     {{- $spec := dig "fieldsV1" "f:spec" dict . }}
     {{- if eq .operation "Apply" }}
       {{- $isApplied = true }}
@@ -36,6 +39,6 @@ The result is empty unless this upgrade changes `replicas`, and server-side appl
       {{- $_ := unset $spec "f:replicas" }}
     {{- end }}
   {{- end }}
-  {{- if and $isApplied $isTaken }}{{ toJson $live.metadata.managedFields }}{{ end }}
+  {{- if and $isApplied $isTaken }}{{ toJson $kept }}{{ end }}
 {{- end }}
 {{- end }}
