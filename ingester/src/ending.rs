@@ -82,12 +82,14 @@ async fn until_stuck(node: &Node, storage: &Storage) {
             .is_broken()
             .then_some("writes to the disk keep failing; see the log for the cause");
         node.components.health.set_failure(failure);
+        storage.report_full_disk();
         let store = Arc::clone(&storage.snapshots.store);
         let is_stuck =
             storage.disk.keeps_failing() && node.offload().run(move || store.can_reopen()).await;
         works_since = is_stuck.then(|| works_since.unwrap_or_else(Instant::now));
         // After a full disk, the store mostly resumes by itself when it has noticed the room.
-        if works_since.is_some_and(|since| failure.is_some() || since.elapsed() >= PATIENCE) {
+        let may_resume = failure.is_none() && !storage.disk.is_read_only();
+        if works_since.is_some_and(|since| !may_resume || since.elapsed() >= PATIENCE) {
             return;
         }
     }
@@ -103,6 +105,8 @@ impl Ending {
     ) -> Result<(), Error> {
         let closed = storage.db.close().map_err(Error::Sync);
         match self {
+            // A read-only process has nothing to sync.
+            Self::Shutdown if storage.disk.is_read_only() => Ok(()),
             Self::Shutdown => closed,
             Self::StuckStore => Err(Error::Restart(
                 "the store refuses writes, but the disk works again",

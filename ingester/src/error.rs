@@ -1,6 +1,6 @@
 //! Errors of an ingester, and their gRPC statuses.
 use runtime::ListenError;
-use store::StoreError;
+use store::{StoreError, StoreErrorKind};
 use tonic::Status;
 use tsdb::{ErrorKind, TsdbError};
 
@@ -30,6 +30,17 @@ pub enum Error {
     /// A task failed.
     #[error("run the ingester")]
     Task(#[from] runtime::TaskError),
+}
+
+impl Error {
+    /// Returns true if the storage could not be opened because the disk is full.
+    pub(crate) fn is_full_disk(&self) -> bool {
+        match self {
+            Self::Open(error) => error.kind() == ErrorKind::Limit,
+            Self::SavedState(error) => error.kind() == StoreErrorKind::Full,
+            _ => false,
+        }
+    }
 }
 
 /// Returns the gRPC status of a failed call to the database.

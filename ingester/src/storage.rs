@@ -4,6 +4,7 @@ pub(crate) mod disk;
 mod maintenance;
 pub(crate) mod metadata;
 pub(crate) mod pieces;
+mod read_only;
 mod retention;
 mod snapshots;
 pub(crate) mod state;
@@ -17,9 +18,9 @@ use std::{
     time::Duration,
 };
 
-use cluster::Cluster;
+use cluster::{Cluster, Disk};
 use coverage::{Beginning, Tick, Tracker};
-use model::{Exemplar, GroupKey, Labels, Millis, Timestamp};
+use model::{Exemplar, GroupKey, Labels, Millis, NodeId, Timestamp};
 use parking_lot::{Mutex, MutexGuard};
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge, histogram::Histogram};
 use runtime::{Chain, Components};
@@ -31,6 +32,7 @@ use self::{
     disk::DiskState,
     metadata::MetadataStore,
     pieces::{PieceKind, Pieces},
+    read_only::ReadOnlyStore,
     snapshots::Snapshots,
     state::{SavedState, StateStore},
 };
@@ -65,6 +67,7 @@ pub(crate) struct Storage {
 }
 
 /// The metrics of writes to the storage.
+#[derive(Clone)]
 pub(crate) struct StorageMetrics {
     scraped_samples: Counter,
     pushed_samples: Counter,
@@ -73,6 +76,7 @@ pub(crate) struct StorageMetrics {
     exemplars: Counter,
     out_of_order_exemplars: Counter,
     append_failures: Counter,
+    disk_full: Gauge,
     rejected_rows: Counter,
     sync_duration: Histogram,
     maintain_duration: Histogram,
@@ -112,6 +116,7 @@ impl StorageMetrics {
                 "append_failures",
                 "Rows that could not be stored because the disk failed",
             ),
+            disk_full: r.add("disk_full", "1 while the ingester cannot write for lack of space, else 0"),
             rejected_rows: r.add(
                 "rejected_rows",
                 "Rows that were not stored because they were out of order or out of bounds",
@@ -153,17 +158,58 @@ impl StorageMetrics {
 
 impl Storage {
     /// Opens the storage in `store`, which may block for minutes. Also returns what the previous process has saved there.
+    ///
+    /// On a full disk, the storage of a member is opened read-only.
     pub(crate) fn open(
         settings: Settings,
         components: Components,
         store: Arc<dyn Store>,
         metrics: StorageMetrics,
     ) -> Result<(Self, MetadataStore, SavedState), Error> {
+        let open = |store: Arc<dyn Store>, is_read_only: bool| {
+            let disk = DiskState::new(is_read_only);
+            Self::load(
+                settings.clone(),
+                components.clone(),
+                store,
+                metrics.clone(),
+                disk,
+            )
+        };
+        let error = match open(Arc::clone(&store), false) {
+            Err(error) if error.is_full_disk() => error,
+            opened => return opened,
+        };
+        let read_only = Arc::new(ReadOnlyStore::new(store));
+        let (storage, metadata, saved) = open(read_only.clone(), true)?;
+        read_only.finish_opening();
+        if saved.disk.node == NodeId(0) {
+            // It has nothing to serve, and could not save the number that it would get.
+            return Err(error);
+        }
+        Ok((storage, metadata, saved))
+    }
+
+    fn load(
+        settings: Settings,
+        components: Components,
+        store: Arc<dyn Store>,
+        metrics: StorageMetrics,
+        disk: DiskState,
+    ) -> Result<(Self, MetadataStore, SavedState), Error> {
         let now = components.clock.now();
         let (state, mut saved) = StateStore::open(Arc::clone(&store)).map_err(Error::SavedState)?;
-        saved.disk = state
-            .raise_version(saved.disk, now)
-            .map_err(Error::SavedState)?;
+        saved.disk = if disk.is_read_only() {
+            // The discoverers must not learn a version that the disk lacks, or it would count as an older copy.
+            Disk {
+                previous_version: saved.disk.version,
+                ..saved.disk
+            }
+        } else {
+            state
+                .raise_version(saved.disk, now)
+                .map_err(Error::SavedState)?
+        };
         let metadata = MetadataStore::open(Arc::clone(&store)).map_err(Error::SavedState)?;
         let options = Options {
             // Nothing is deleted until the configuration is known, which may keep more than the flags do.
@@ -206,7 +252,7 @@ impl Storage {
                 dir: settings.snapshot_dir,
                 subdir: settings.snapshot_subdir,
             },
-            disk: DiskState::default(),
+            disk,
             pieces: Pieces::new(Arc::clone(&components.memory)),
             metrics,
             sync_interval: settings.storage.sync_interval.to_std(),
@@ -217,7 +263,19 @@ impl Storage {
             appends_fail: AtomicBool::new(false),
         };
         storage.record_beginning();
+        storage.report_full_disk();
         Ok((storage, metadata, saved))
+    }
+
+    /// Shows in the metrics whether the disk is full, and logs when it becomes so.
+    pub(crate) fn report_full_disk(&self) {
+        let is_full = self.disk.is_full();
+        let was_full = self.metrics.disk_full.set(i64::from(is_full)) == 1;
+        if is_full && !was_full {
+            error!(
+                "the disk is full: enlarge the volume or free space on it; the ingester then resumes by itself"
+            );
+        }
     }
 
     /// Returns true if each row has to be synced when it is appended.
@@ -269,9 +327,13 @@ impl Storage {
     ) -> Option<T> {
         let state = self.state.clone();
         let saved = self.components.offload.run(move || save(&state)).await;
-        saved
-            .inspect_err(|error| warn!(what, error = %Chain(error), "saving state failed"))
-            .ok()
+        // A full disk is logged once, with what to do.
+        if let Err(error) = &saved
+            && !self.disk.is_full()
+        {
+            warn!(what, error = %Chain(error), "saving state failed");
+        }
+        saved.ok()
     }
 
     /// Locks the coverage. No other lock may be taken while it is held.

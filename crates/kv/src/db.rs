@@ -15,7 +15,7 @@ use store::{Batch, Change, Entry, KeyRange, Scan, Store, StoreError, StoreErrorK
 
 use crate::{
     Tuning,
-    errors::{failed, open_error},
+    errors::{failed, is_full, open_error},
     families::{Families, Place},
     folder,
     group_commit::GroupCommit,
@@ -33,6 +33,10 @@ const FORMAT_KEY: &[u8] = b"format";
 const DEFAULT: &str = "default";
 /// The directory in which files are built before they are ingested. A restart deletes what is left there.
 const INGEST_FOLDER: &str = "ingest";
+/// The free space with which a store that has failed is opened again.
+const ROOM_AFTER_FAILURE: u64 = 128 << 20;
+/// The free space, beyond its write buffers, with which a read-only store is opened again.
+const ROOM_FOR_WRITING: u64 = 16 << 20;
 
 pub(crate) type Rocks = DBWithThreadMode<MultiThreaded>;
 
@@ -46,6 +50,8 @@ pub struct Db {
     group_commit: GroupCommit,
     /// The corruption that was found on opening, until [`Store::take_damage`] returns it.
     damage: Mutex<Vec<StoreError>>,
+    /// The lock of a store that is read-only, for which RocksDB takes none.
+    read_only_lock: Option<fs::File>,
 }
 
 impl fmt::Debug for Db {
@@ -56,6 +62,8 @@ impl fmt::Debug for Db {
 
 impl Db {
     /// Opens the store in the directory `path`, which is created if necessary.
+    ///
+    /// If the disk is too full for that, an existing store is opened read-only, and all writes fail with [`StoreErrorKind::Full`].
     ///
     /// # Errors
     /// [`StoreError::kind`] distinguishes the reasons, such as a directory that another process uses or that a later
@@ -70,10 +78,19 @@ impl Db {
             vec![DEFAULT.to_owned()]
         };
         let descriptor = |name: &String| ColumnFamilyDescriptor::new(name, shared.family(name));
-        let descriptors = families.iter().map(descriptor);
+        let open = |options: &Options| -> Result<(Rocks, bool), rocksdb::Error> {
+            match Rocks::open_cf_descriptors(options, path, families.iter().map(descriptor)) {
+                Err(error) if has_store && is_full(&error) => {
+                    let all = families.iter().map(descriptor);
+                    let rocks = Rocks::open_cf_descriptors_read_only(options, path, all, false)?;
+                    Ok((rocks, true))
+                }
+                opened => Ok((opened?, false)),
+            }
+        };
         let mut damage = Vec::new();
-        let rocks = match Rocks::open_cf_descriptors(&options, path, descriptors) {
-            Ok(rocks) => rocks,
+        let (rocks, is_read_only) = match open(&options) {
+            Ok(opened) => opened,
             Err(error) if tuning.salvage && error.kind() == rocksdb::ErrorKind::Corruption => {
                 // If the log is corrupt, its intact records are recovered. If anything else is, opening fails again.
                 log::void_broken_records(path).map_err(|source| {
@@ -81,20 +98,19 @@ impl Db {
                     StoreError::new(StoreErrorKind::Unavailable, attempt).because(source)
                 })?;
                 options.set_wal_recovery_mode(DBRecoveryMode::SkipAnyCorruptedRecord);
-                let descriptors = families.iter().map(descriptor);
-                let rocks = Rocks::open_cf_descriptors(&options, path, descriptors)
-                    .map_err(|e| open_error(path, e))?;
+                let opened = open(&options).map_err(|e| open_error(path, e))?;
                 damage.push(failed(
                     format!("read the log of the store at {}", path.display()),
                     error,
                 ));
-                rocks
+                opened
             }
             Err(error) => return Err(open_error(path, error)),
         };
         let families = families.into_iter().filter(|f| f != DEFAULT).collect();
         let db = Self {
-            families: Families::load(&rocks, path, shared.clone(), families)?,
+            read_only_lock: is_read_only.then(|| folder::lock(path)).transpose()?,
+            families: Families::load(&rocks, path, shared.clone(), families, is_read_only)?,
             rocks,
             path: path.to_owned(),
             shared,
@@ -143,6 +159,17 @@ impl Db {
         }
     }
 
+    fn check_writable(&self) -> Result<(), StoreError> {
+        if self.read_only_lock.is_none() {
+            return Ok(());
+        }
+        let path = self.path.display();
+        let attempt = format!(
+            "write to the store at {path}: the disk was full when it was opened: make room"
+        );
+        Err(StoreError::new(StoreErrorKind::Full, attempt))
+    }
+
     fn find(&self, family: &str) -> Option<Place<'_>> {
         self.families.find(&self.rocks, family)
     }
@@ -165,6 +192,7 @@ impl Db {
     }
 
     fn write_with(&self, batch: Batch, options: &WriteOptions) -> Result<(), StoreError> {
+        self.check_writable()?;
         let mut changes = WriteBatch::default();
         for (family, change) in batch.into_changes() {
             let Place { handle, prefix } = self.family(&family)?;
@@ -246,10 +274,12 @@ impl Store for Db {
     }
 
     fn create_family(&self, name: &str) -> Result<(), StoreError> {
+        self.check_writable()?;
         self.families.create(&self.rocks, name)
     }
 
     fn drop_family(&self, name: &str) -> Result<(), StoreError> {
+        self.check_writable()?;
         self.families.remove(&self.rocks, name)
     }
 
@@ -264,6 +294,7 @@ impl Store for Db {
     }
 
     fn sync(&self) -> Result<(), StoreError> {
+        self.check_writable()?;
         // RocksDB recovers from a failed write to its log once there is room, but it treats a failed sync as fatal. An
         // empty write fails first and avoids the sync.
         let synced = self.group_commit.run(|| {
@@ -328,6 +359,7 @@ impl Store for Db {
         family: &str,
         entries: &mut dyn Iterator<Item = Result<Entry, StoreError>>,
     ) -> Result<(), StoreError> {
+        self.check_writable()?;
         let Place { handle, prefix } = self.family(family)?;
         let stored = |(key, value)| (prefix.key(key), value);
         let mut entries = entries.map(|entry| entry.map(stored)).peekable();
@@ -361,7 +393,12 @@ impl Store for Db {
     }
 
     fn can_reopen(&self) -> bool {
-        folder::has_room(&self.path)
+        // Opening moves the write buffers to files.
+        let needed = match (&self.read_only_lock, self.usage()) {
+            (Some(_), Ok(usage)) => usage.write_buffer_bytes + ROOM_FOR_WRITING,
+            _ => ROOM_AFTER_FAILURE,
+        };
+        folder::has_room(&self.path, needed)
     }
 
     fn take_damage(&self) -> Vec<StoreError> {
@@ -369,6 +406,7 @@ impl Store for Db {
     }
 
     fn truncate_log(&self) -> Result<(), StoreError> {
+        self.check_writable()?;
         for name in self
             .families
             .column_families()
@@ -386,6 +424,7 @@ impl Store for Db {
     }
 
     fn compact(&self, family: &str) -> Result<(), StoreError> {
+        self.check_writable()?;
         if let Some(place) = self.find(family) {
             let (from, to) = place.guest_bounds().unzip();
             self.rocks.compact_range_cf(&place.handle, from, to);
@@ -394,6 +433,7 @@ impl Store for Db {
     }
 
     fn checkpoint(&self, path: &Path) -> Result<(), StoreError> {
+        self.check_writable()?;
         let attempt = || format!("copy the store to {}", path.display());
         if let Some(folder) = path.parent() {
             fs::create_dir_all(folder).map_err(|source| {

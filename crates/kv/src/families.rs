@@ -47,6 +47,7 @@ impl Families {
         path: &Path,
         shared: Shared,
         column_families: BTreeSet<String>,
+        is_read_only: bool,
     ) -> Result<Self, StoreError> {
         let mut guests = guests::load(rocks)?;
         guests.retain(|name, _| column_families.contains(&host_of(name)));
@@ -62,7 +63,7 @@ impl Families {
             };
             for prefix in guests::prefixes_in(rocks, &handle) {
                 state.last_guest = state.last_guest.max(prefix);
-                if !guests.values().any(|known| *known == prefix) {
+                if !is_read_only && !guests.values().any(|known| *known == prefix) {
                     let handle = Arc::clone(&handle);
                     // On a full disk, the next start does it.
                     drop(state.clear(rocks, host.clone(), &Place { handle, prefix }));

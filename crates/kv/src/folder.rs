@@ -5,8 +5,10 @@ use std::{
     path::Path,
 };
 
-use rustix::fs::{FallocateFlags, fallocate};
+use rustix::fs::{FallocateFlags, FlockOperation, fallocate, fcntl_lock};
 use store::{StoreError, StoreErrorKind};
+
+use crate::errors::locked;
 
 /// The file that names the current manifest. Every store has it.
 const CURRENT: &str = "CURRENT";
@@ -56,20 +58,35 @@ pub(crate) fn has_store(path: &Path) -> Result<bool, StoreError> {
     // RocksDB fails too, but with a message that depends on the file.
     let probe = path.join(PROBE);
     let probed = File::create(&probe).and_then(|_| fs::remove_file(&probe));
-    probed.map_err(|error| not_writable(path, &error))?;
+    match probed {
+        // A store on a full disk can still be read.
+        Err(error) if has_store && error.kind() == ErrorKind::StorageFull => {}
+        probed => probed.map_err(|error| not_writable(path, &error))?,
+    }
     Ok(has_store)
 }
 
-/// Returns true if the disk of `path` stores a file, and has the room that opening a store needs.
-pub(crate) fn has_room(path: &Path) -> bool {
-    const ROOM: u64 = 128 << 20;
+/// Locks the store at `path` as RocksDB does when it opens one for writing. The lock ends when the file is closed.
+pub(crate) fn lock(path: &Path) -> Result<File, StoreError> {
+    let opened = File::options()
+        .append(true)
+        .create(true)
+        .open(path.join(LOCK));
+    let file = opened.map_err(|error| not_writable(path, &error))?;
+    fcntl_lock(&file, FlockOperation::NonBlockingLockExclusive).map_err(|_| locked(path))?;
+    Ok(file)
+}
+
+/// Returns true if the disk of `path` stores a file, and has `n_bytes` free.
+pub(crate) fn has_room(path: &Path, n_bytes: u64) -> bool {
     let probe = path.join(PROBE);
     let write = || {
         let mut file = File::create(&probe)?;
         io::Write::write_all(&mut file, &vec![1; 1 << 20])?;
         file.sync_all()
     };
-    let is_free = rustix::fs::statvfs(path).is_ok_and(|disk| disk.f_bavail * disk.f_frsize >= ROOM);
+    let is_free =
+        rustix::fs::statvfs(path).is_ok_and(|disk| disk.f_bavail * disk.f_frsize >= n_bytes);
     is_free && write().and(fs::remove_file(&probe)).is_ok()
 }
 

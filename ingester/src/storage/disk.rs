@@ -1,5 +1,8 @@
 //! Whether the disk accepts new rows.
-use std::time::Duration;
+use std::{
+    sync::atomic::{AtomicBool, Ordering},
+    time::Duration,
+};
 
 use model::protocol::PUSH_ATTEMPT;
 use parking_lot::Mutex;
@@ -23,6 +26,10 @@ pub(crate) struct DiskState {
     failures: Mutex<Option<Failures>>,
     /// The start of the periodic sync that is in progress.
     sync_started: Mutex<Option<Instant>>,
+    /// Whether the last maintenance lacked space. That shows a full disk while rows still fit into the preallocated log.
+    is_maintenance_full: AtomicBool,
+    /// Whether the disk was full at the start, so that this process writes nothing.
+    is_read_only: bool,
 }
 
 /// Failures of writes that followed each other within [`RECOVERY`].
@@ -35,6 +42,32 @@ struct Failures {
 }
 
 impl DiskState {
+    pub(super) fn new(is_read_only: bool) -> Self {
+        Self {
+            is_read_only,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) fn is_read_only(&self) -> bool {
+        self.is_read_only
+    }
+
+    /// Records the result of a maintenance run.
+    pub(super) fn record_maintenance<T>(&self, result: &Result<T, TsdbError>) {
+        let is_full = result
+            .as_ref()
+            .is_err_and(|error| error.kind() == ErrorKind::Limit);
+        self.is_maintenance_full.store(is_full, Ordering::Relaxed);
+    }
+
+    /// Returns true if writes fail for lack of space.
+    pub(crate) fn is_full(&self) -> bool {
+        self.is_read_only
+            || self.is_maintenance_full.load(Ordering::Relaxed)
+            || self.recent().is_some_and(|failures| failures.is_full)
+    }
+
     /// Records the result of writing rows.
     pub(crate) fn record<T>(&self, written: &Result<T, TsdbError>) {
         if let Some(error) = written.as_ref().err().filter(|error| is_disk_error(error)) {
@@ -55,8 +88,10 @@ impl DiskState {
 
     /// Returns true if writes have failed for longer than the store needs to recover by itself, and still do.
     pub(crate) fn keeps_failing(&self) -> bool {
-        self.recent()
-            .is_some_and(|f| f.last - f.first >= PATIENCE && f.last.elapsed() < PATIENCE / 4)
+        self.is_read_only
+            || self
+                .recent()
+                .is_some_and(|f| f.last - f.first >= PATIENCE && f.last.elapsed() < PATIENCE / 4)
     }
 
     /// Returns true if writes keep failing although the disk is not full. A full one must not block the rollout that mends it.
@@ -67,7 +102,7 @@ impl DiskState {
 
     /// Returns true if the disk is full or fails otherwise.
     pub(crate) fn is_failing(&self) -> bool {
-        self.recent().is_some() || self.is_stalled()
+        self.is_read_only || self.recent().is_some() || self.is_stalled()
     }
 
     /// Runs a periodic `sync`, and records its result.

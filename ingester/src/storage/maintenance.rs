@@ -69,6 +69,7 @@ async fn maintain(storage: Arc<Storage>) {
         metrics
             .maintain_duration
             .observe(started.elapsed().as_secs_f64());
+        storage.disk.record_maintenance(&result);
         // Retention may have dropped a day.
         storage.record_beginning();
         if let Ok(stats) = &result {
