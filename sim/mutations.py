@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Applies the mutations of docs/internals/replication/model.py and some of the ruler and the archive to the real code. The simulation must notice each.
+"""Applies the mutations of docs/internals/replication/model.py and some of the ruler, the archive and the network to the real code. The simulation must notice each.
 
     mutations.py [NAME ...]    runs all mutations, or some
     mutations.py --check       only checks that they still fit the code and the model
@@ -190,7 +190,10 @@ OF_RULER = {
 OF_ARCHIVE = {
     "unchecked-pack": ("archive", instead("ingester/src/archive/inputs.rs", "self.packs.is_empty()", "true", "if {}")),
 }
-MUTATIONS = OF_PROTOCOL | OF_RULER | OF_ARCHIVE
+OF_NETWORK = {
+    "only-names": ("late-names", skip("crates/cluster/src/watch.rs", "channels.set_ips(reported.ips())")),
+}
+MUTATIONS = OF_PROTOCOL | OF_RULER | OF_ARCHIVE | OF_NETWORK
 
 
 def mutated_sources():

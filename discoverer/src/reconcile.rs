@@ -97,6 +97,7 @@ mod tests {
                 role,
                 http: String::new(),
                 grpc: String::new(),
+                grpc_ip: String::new(),
                 zone: String::new(),
                 joined: Timestamp::from_millis(0),
                 is_leaving: false,

@@ -1,5 +1,5 @@
 //! The hosts of a run: their processes, disks and clocks.
-use std::{collections::BTreeMap, pin::Pin, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, net::IpAddr, pin::Pin, sync::Arc, time::Duration};
 
 use ::cluster::{Identity, MemberSettings};
 use discoverer::raft::Peer;
@@ -76,6 +76,7 @@ impl Clock for HostClock {
 #[derive(Clone, Copy)]
 pub(crate) struct Flags {
     has_teams: bool,
+    ip: Option<IpAddr>,
     zone: Option<usize>,
     pub(crate) retention: Millis,
     pub(crate) retention_bytes: Option<u64>,
@@ -204,6 +205,7 @@ impl Cluster {
             has_power: true,
             flags: Flags {
                 has_teams: self.teams.is_some(),
+                ip: None,
                 zone: host.zone().filter(|_| self.has_zones),
                 retention: Millis::ZERO,
                 retention_bytes: None,
@@ -226,7 +228,7 @@ impl Cluster {
             machine.has_power = true;
             self.network.heal(without_power(host));
         }
-        // A process does not start on a disk that is full or fails.
+        // A start ends the faults of the disk.
         machine.store.set_full(false);
         machine.store.set_failing(false);
         if machine.store.is_stuck() {
@@ -235,6 +237,9 @@ impl Cluster {
         let store: Arc<dyn Store> = Arc::new(machine.store.clone());
         let now = EPOCH + Millis::from(self.now) + machine.skew;
         let network = self.network.of(host);
+        if matches!(host, Host::Ingester(_) | Host::Ruler(_)) {
+            machine.flags.ip = Some(self.network.renumber(host));
+        }
         let (flags, error) = (machine.flags, Arc::clone(&machine.clock_error));
         let main: Main = match (host, self.teams.clone()) {
             (Host::Exporter, Some(workload)) => Box::pin(workload.run(network)),
@@ -360,6 +365,7 @@ async fn run_role(
         }
         Host::Ingester(_) => {
             let mut settings = ingester_settings(host);
+            settings.member.identity.grpc_ip = flags.ip;
             settings.member.identity.zone =
                 flags.zone.map_or_else(String::new, |n| format!("zone-{n}"));
             settings.storage.retention_time = flags.retention;
@@ -371,13 +377,14 @@ async fn run_role(
             })
         }
         Host::Ruler(_) => {
-            let settings = ruler::Settings {
+            let mut settings = ruler::Settings {
                 member: member(host, Role::Ruler),
                 queriers: Vec::new(),
                 external_url: web::ExternalUrl::default(),
                 timing: Default::default(),
                 queue: ruler::QueueSettings::default(),
             };
+            settings.member.identity.grpc_ip = flags.ip;
             let ended = ruler::run(settings, components, stop);
             ended.await.map_err(|error| Chain(&error).to_string())
         }
@@ -410,6 +417,7 @@ fn member(host: Host, role: Role) -> MemberSettings {
             role,
             http: format!("{host}:9090"),
             grpc: grpc(host),
+            grpc_ip: None,
             zone: String::new(),
         },
         web_listen_address: WEB.to_owned(),

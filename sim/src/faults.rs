@@ -70,6 +70,10 @@ pub(crate) enum Kind {
     Partition(Scope),
     /// The disk accepts no writes.
     FullDisk,
+    /// The process is killed, and starts again at once on a disk that accepts no writes.
+    RestartOnFullDisk,
+    /// DNS learns the addresses of the processes that start meanwhile only after 30 s, or for each host after a random time from so many seconds on.
+    LateNames(u64),
     /// The disk answers with I/O errors, after which the store has to be opened again.
     FailingDisk,
     /// Some targets answer this ingester just before or after the timeout.
@@ -113,6 +117,7 @@ impl Kind {
                     | PowerFailure
                     | LostDisk
                     | FullDisk
+                    | Self::RestartOnFullDisk
                     | FailingDisk
                     | Pause
                     | Partition(Scope::Everybody | Scope::Targets)

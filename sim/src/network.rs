@@ -2,12 +2,13 @@
 //!
 //! It behaves like TCP between machines. Bytes arrive in order, and a partition only delays them. What was sent to a paused
 //! process waits in its buffers. The connections of a host without power end when it is back.
+mod dns;
 mod pipe;
 
 use std::{
     collections::BTreeMap,
     io,
-    net::{Ipv4Addr, SocketAddr},
+    net::{IpAddr, Ipv4Addr, SocketAddr},
     sync::Arc,
     task::Waker,
     time::Duration,
@@ -19,7 +20,10 @@ use parking_lot::Mutex;
 use runtime::{Connection, Listener};
 use tokio::sync::mpsc;
 
-use self::pipe::{End, Pipe, PipeId};
+use self::{
+    dns::Dns,
+    pipe::{End, Pipe, PipeId},
+};
 use crate::{host::Host, trace::Trace};
 
 /// The range of the time that a message takes, in milliseconds.
@@ -86,6 +90,7 @@ struct State {
     refusal: Option<[Host; 2]>,
     /// A host to which others cannot connect.
     hidden: Option<Host>,
+    dns: Dns,
     listeners: BTreeMap<(Host, u16), mpsc::Sender<(Host, End)>>,
     pipes: BTreeMap<PipeId, Pipe>,
     last_pipe: PipeId,
@@ -109,6 +114,7 @@ impl Network {
             partitions: Vec::new(),
             refusal: None,
             hidden: None,
+            dns: Dns::default(),
             listeners: BTreeMap::new(),
             pipes: BTreeMap::new(),
             last_pipe: 0,
@@ -170,6 +176,24 @@ impl Network {
         self.0.lock().hidden = host;
     }
 
+    /// Gives `host` a new IP address, as a new pod gets one. Nobody answers at the old one.
+    pub(crate) fn renumber(&self, host: Host) -> IpAddr {
+        let mut state = self.0.lock();
+        let now = state.now;
+        state.dns.renumber(host, now)
+    }
+
+    /// Makes DNS learn later addresses after `shortest` to 30 seconds. `None` ends that.
+    pub(crate) fn delay_names(&self, shortest: Option<u64>) {
+        self.0.lock().dns.shortest_delay = shortest;
+    }
+
+    /// See [`Dns::find`].
+    fn find(&self, asker: Host, name: &str) -> io::Result<Option<Host>> {
+        let State { dns, rng, now, .. } = &mut *self.0.lock();
+        dns.find(asker, name, *now, rng)
+    }
+
     /// Tries to connect two hosts.
     fn open(&self, from: Host, to: Host, port: u16) -> Attempt {
         let mut state = self.0.lock();
@@ -214,7 +238,7 @@ fn is_partitioned(partitions: &[Partition], a: Host, b: Host) -> bool {
         .any(|partition| partition.is_between(a, b))
 }
 
-/// The network as one host sees it. Other hosts are addressed by name.
+/// The network as one host sees it. Other hosts are addressed by name or IP address.
 #[derive(Clone)]
 pub(crate) struct HostNetwork {
     network: Network,
@@ -245,7 +269,9 @@ impl runtime::Network for HostNetwork {
         let Self { network, host } = self.clone();
         Box::pin(async move {
             let (name, port) = port(&address)?;
-            let to = name.parse()?;
+            let Some(to) = network.find(host, name)? else {
+                return std::future::pending().await;
+            };
             loop {
                 tokio::time::sleep(network.latency() + network.latency()).await;
                 match network.open(host, to, port) {

@@ -298,6 +298,12 @@ impl Run {
             Kind::PowerFailure => cluster.cut_power(host),
             Kind::LostDisk => cluster.lose_disk(host),
             Kind::FullDisk | Kind::FailingDisk => self.set_disk(host, kind, true),
+            Kind::RestartOnFullDisk => {
+                cluster.kill(host);
+                cluster.restart(host);
+                self.set_disk(host, Kind::FullDisk, true);
+            }
+            Kind::LateNames(shortest) => cluster.network().delay_names(Some(shortest)),
             Kind::Pause => cluster.pause(host),
             Kind::Partition(scope) => cluster.network().partition(Partition { host, scope }),
             Kind::SlowTargets => cluster.fleet().slow_for = Some(host),
@@ -364,6 +370,8 @@ impl Run {
             Kind::FullDisk | Kind::FailingDisk => self.set_disk(host, kind, false),
             Kind::WrongClock(_) => self.cluster.set_clock_error(host, Millis::ZERO),
             Kind::NewAddress => self.cluster.network().hide(None),
+            Kind::RestartOnFullDisk => self.set_disk(host, Kind::FullDisk, false),
+            Kind::LateNames(_) => self.cluster.network().delay_names(None),
             Kind::Pause => self.cluster.resume(host),
             Kind::Partition(scope) => self.cluster.network().heal(Partition { host, scope }),
             Kind::SlowTargets => self.cluster.fleet().slow_for = None,

@@ -29,6 +29,21 @@ pub const SCENARIOS: &[Scenario] = &[
     scenario("unnoticed-pause", &[during(18, 21, Ingester(0), Pause)]),
     scenario("short-pause", &[during(18, 25, Ingester(0), Pause)]),
     scenario("full-disk", &[during(18, 55, Ingester(0), FullDisk)]),
+    scenario("restart-on-full-disk", &[during(20, 50, Ingester(0), RestartOnFullDisk)]),
+    scenario("late-names", &[
+        during(19, 52, Cluster, LateNames(30)),
+        at(20, Join),
+        at(20, Join),
+    ]),
+    scenario("uneven-names", &[
+        during(19, 52, Cluster, LateNames(0)),
+        at(20, Join),
+        at(20, Join),
+    ]),
+    scenario("stale-names", &[
+        during(19, 60, Cluster, LateNames(30)),
+        during(25, 27, Cluster, RollingRestart(Signal::Terminate)),
+    ]),
     scenario("unreachable-targets", &[during(18, 60, Ingester(0), Partition(Scope::Targets))]),
     scenario("slow-targets", &[during(14, 60, Ingester(0), SlowTargets)]),
     scenario("rolling-restart", &[during(25, 38, Cluster, RollingRestart(Signal::Kill))]),

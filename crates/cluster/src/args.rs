@@ -1,5 +1,5 @@
 //! The flags of every member. Each has an environment variable, so that a StatefulSet can set it.
-use std::convert::Infallible;
+use std::{convert::Infallible, net::IpAddr};
 
 use clap::Args;
 use proto::v1;
@@ -21,6 +21,9 @@ pub struct MemberArgs {
         required = true
     )]
     pub discoverers: Vec<String>,
+    /// IP address of the host in --grpc.advertise-address. Other members try it first, so that they need not wait for DNS after a start.
+    #[arg(long = "grpc.advertise-ip", env = "PLEIADES_GRPC_ADVERTISE_IP")]
+    pub grpc_advertise_ip: Option<IpAddr>,
 }
 
 /// The name and the addresses of a member of any role.
@@ -86,7 +89,9 @@ impl MemberArgs {
 
     /// Returns the settings of a member of `role`.
     pub fn settings(&self, role: v1::Role) -> MemberSettings {
-        self.own.settings(role, self.discoverers.clone())
+        let mut settings = self.own.settings(role, self.discoverers.clone());
+        settings.identity.grpc_ip = self.grpc_advertise_ip;
+        settings
     }
 }
 
@@ -115,6 +120,7 @@ impl IdentityArgs {
                 role,
                 http: advertised(&self.web_advertise_address, &self.web_listen_address),
                 grpc: advertised(&self.grpc_advertise_address, &self.grpc_listen_address),
+                grpc_ip: None,
                 zone: self.zone.clone(),
             },
             web_listen_address: self.web_listen_address.clone(),
@@ -147,9 +153,11 @@ mod tests {
             "--discoverers=a:1,b:1",
             "--grpc.listen-address=0.0.0.0:9095",
             "--grpc.advertise-address=ingester-0.ingester:9095",
+            "--grpc.advertise-ip=fd00::7",
         ]);
         let settings = cli.member.settings(v1::Role::Ingester);
         assert_eq!(settings.identity.grpc, "ingester-0.ingester:9095");
+        assert_eq!(settings.identity.grpc_ip, "fd00::7".parse().ok());
         assert_eq!(settings.identity.http, "0.0.0.0:9090");
         assert_eq!(settings.discoverers, ["a:1", "b:1"]);
     }

@@ -1,5 +1,5 @@
 //! The name and addresses of a member.
-use std::io;
+use std::{io, net::IpAddr};
 
 use proto::v1;
 use runtime::{Components, ListenError, Listener};
@@ -40,6 +40,7 @@ impl MemberSettings {
                 role,
                 http: http.clone(),
                 grpc: grpc.clone(),
+                grpc_ip: None,
                 zone: String::new(),
             },
             web_listen_address: http,
@@ -81,6 +82,8 @@ pub struct Identity {
     pub http: String,
     /// `host:port` of its gRPC listener.
     pub grpc: String,
+    /// An IP address of the host of `grpc`, with which others need no DNS.
+    pub grpc_ip: Option<IpAddr>,
     /// The topology zone, or empty.
     pub zone: String,
 }
@@ -112,6 +115,7 @@ mod tests {
             role: v1::Role::Ingester,
             http: "0.0.0.0:0".to_owned(),
             grpc: "ingester-0.ingester:9095".to_owned(),
+            grpc_ip: None,
             zone: String::new(),
         };
         let bound = identity.on_ports(7, 8);

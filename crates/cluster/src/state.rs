@@ -1,5 +1,5 @@
 //! The state of the cluster as the discoverers report it.
-use std::{collections::BTreeMap, num::NonZeroU16, sync::Arc};
+use std::{collections::BTreeMap, net::IpAddr, num::NonZeroU16, sync::Arc};
 
 use coverage::Lifetime;
 use hashring::{Health, Replicas, ShardMap};
@@ -93,6 +93,19 @@ impl Cluster {
     /// [`Timestamp::MAX`] until the lease is renewed.
     pub fn away(&self, node: NodeId) -> Option<TimeRange> {
         self.member(node).and_then(away)
+    }
+
+    /// Returns the IP addresses of the members with a lease, by their gRPC addresses. The IP of a member without a lease may belong to
+    /// another pod by now.
+    pub(crate) fn ips(&self) -> BTreeMap<String, IpAddr> {
+        let is_leased =
+            |member: &&v1::Member| away(member).is_none_or(|away| away.end() != Timestamp::MAX);
+        let entry = |member: &v1::Member| {
+            let ip = member.grpc_ip.parse::<IpAddr>().ok()?;
+            Some((member.grpc.clone(), ip))
+        };
+        let leased = self.members.iter().filter(is_leased);
+        leased.filter_map(entry).collect()
     }
 
     /// Returns the message that gives another process this state, without the configuration, deletions and loads.
@@ -266,6 +279,29 @@ mod tests {
             is_lost: ended.is_some(),
         };
         assert_eq!(lifetimes, [lifetime(1, 5, Some(40)), lifetime(3, 20, None)]);
+    }
+
+    #[test]
+    fn only_members_with_a_lease_are_called_by_ip() {
+        let at_ip = |node: u32, ip: &str, away_until: i64| v1::Member {
+            grpc: format!("ingester-{node}:9095"),
+            grpc_ip: ip.to_owned(),
+            away: Some(v1::TimeRange {
+                start_millis: 3,
+                end_millis: away_until,
+            }),
+            ..member(node, 0)
+        };
+        let cluster = Cluster {
+            members: vec![
+                at_ip(1, "10.0.0.1", 9),
+                at_ip(2, "10.0.0.2", i64::MAX),
+                at_ip(3, "", 9),
+            ],
+            ..Cluster::default()
+        };
+        let expected = ("ingester-1:9095".to_owned(), IpAddr::from([10, 0, 0, 1]));
+        assert_eq!(cluster.ips(), BTreeMap::from([expected]));
     }
 
     #[test]

@@ -3,7 +3,7 @@ use std::{sync::Arc, time::Duration};
 
 use futures::{Stream, StreamExt as _, stream};
 use proto::v1;
-use runtime::{Chain, Tasks};
+use runtime::{Chain, Channels, Tasks};
 use tokio::sync::{Notify, watch};
 use tonic::{Status, Streaming};
 use tracing::{debug, warn};
@@ -33,11 +33,11 @@ pub(crate) fn follow_after(
 ) -> watch::Receiver<Arc<Cluster>> {
     let (to, cluster) = watch::channel(Arc::default());
     tasks.spawn_until_stopped("cluster watch", async move {
-        let unanswered = Notify::new();
+        let (unanswered, channels) = (Notify::new(), &discoverers.channels);
         let watch = async {
             for address in discoverers.addresses().iter().cycle() {
                 let ended = match open(&discoverers, address, role).await {
-                    Ok(states) => publish(states, address, &past, &to).await,
+                    Ok(states) => publish(states, address, &past, channels, &to).await,
                     Err(status) => {
                         unanswered.notify_one();
                         status
@@ -52,7 +52,8 @@ pub(crate) fn follow_after(
                 unanswered.notified().await;
                 let known = Arc::clone(&to.borrow());
                 if let Some(newer) = cache::newer_state(&discoverers, role, &known).await {
-                    publish(stream::iter([Ok(newer)]), "an ingester", &past, &to).await;
+                    let states = stream::iter([Ok(newer)]);
+                    publish(states, "an ingester", &past, channels, &to).await;
                 }
                 tokio::time::sleep(CACHE_INTERVAL).await;
             }
@@ -83,6 +84,7 @@ async fn publish(
     mut messages: impl Stream<Item = Result<v1::ClusterState, Status>> + Unpin,
     address: &str,
     past: &Past,
+    channels: &Channels,
     to: &watch::Sender<Arc<Cluster>>,
 ) -> Status {
     // Each message builds on the previous one, even while the discoverer lags behind the one that was watched before.
@@ -97,6 +99,8 @@ async fn publish(
             Err(status) => return status,
         };
         if past.admits(&to.borrow(), &reported) {
+            // Whoever sees a member must be able to reach it, however late its name resolves.
+            channels.set_ips(reported.ips());
             to.send_replace(Arc::clone(&reported));
         }
     }
@@ -133,7 +137,8 @@ mod tests {
                 ..Cluster::default()
             }));
             let messages = stream::iter(messages.clone()).take(n_messages);
-            publish(messages, "discoverer", &Past::default(), &to).await;
+            let channels = Channels::new(Arc::new(runtime::Tcp));
+            publish(messages, "discoverer", &Past::default(), &channels, &to).await;
             let cluster = to.borrow();
             (
                 cluster.version,

@@ -1,5 +1,5 @@
 //! gRPC channels: one per address, connected at the first call and reconnected when broken.
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use tonic::{
@@ -27,6 +27,8 @@ pub struct Channels {
     network: Arc<dyn Network>,
     /// Sorted, so that a simulated process closes them in the same order in every run.
     open: Arc<Mutex<BTreeMap<String, Channel>>>,
+    /// See [`Self::set_ips`].
+    ips: Arc<Mutex<BTreeMap<String, IpAddr>>>,
 }
 
 impl Channels {
@@ -35,7 +37,17 @@ impl Channels {
         Self {
             network,
             open: Arc::default(),
+            ips: Arc::default(),
         }
+    }
+
+    /// Sets the IP addresses that are tried before DNS is asked, by `host:port`.
+    ///
+    /// An address whose IP changes gets a new channel, since another process may listen at the old IP by now.
+    pub fn set_ips(&self, ips: BTreeMap<String, IpAddr>) {
+        let (mut open, mut known) = (self.open.lock(), self.ips.lock());
+        open.retain(|address, _| known.get(address) == ips.get(address));
+        *known = ips;
     }
 
     /// Returns the channel to `address` (`host:port`). It connects at the first call.
@@ -63,9 +75,11 @@ impl Channels {
                 .http2_reset_stream_duration(Duration::MAX)
                 .http2_max_concurrent_reset_streams(usize::MAX);
         }
-        let network = Arc::clone(&self.network);
+        let (network, ips) = (Arc::clone(&self.network), Arc::clone(&self.ips));
+        let name = address.to_owned();
         let channel = endpoint.connect_with_connector_lazy(tower::service_fn(move |uri| {
-            net::connect(Arc::clone(&network), uri)
+            let ip = ips.lock().get(&name).copied();
+            net::connect(Arc::clone(&network), uri, ip)
         }));
         open.insert(address.to_owned(), channel.clone());
         Ok(InterceptedService::new(channel, Inject))

@@ -1,7 +1,8 @@
 //! Listeners and connections, over TCP or a simulated network.
 use std::{
+    collections::VecDeque,
     io,
-    net::{Ipv6Addr, SocketAddr},
+    net::{IpAddr, Ipv6Addr, SocketAddr},
     path::PathBuf,
     pin::Pin,
     sync::Arc,
@@ -156,7 +157,9 @@ impl Network for Tcp {
 
     fn connect(&self, address: String) -> BoxFuture<'static, io::Result<Connection>> {
         Box::pin(async move {
-            let stream = connect_any(tokio::net::lookup_host(address).await?).await?;
+            let addresses = tokio::net::lookup_host(address).await?;
+            let attempts = addresses.map(connect_tcp).collect();
+            let stream = connect_any::<TcpStream>(attempts).await?;
             stream.set_nodelay(true)?;
             SockRef::from(&stream).set_tcp_keepalive(&TcpKeepalive::new().with_time(KEEP_ALIVE))?;
             Ok(Connection::new(stream))
@@ -164,19 +167,25 @@ impl Network for Tcp {
     }
 }
 
-/// Connects to the first of `addresses` that answers. The next one is tried when one fails, or is silent for a moment.
-async fn connect_any(addresses: impl Iterator<Item = SocketAddr>) -> io::Result<TcpStream> {
-    let (mut addresses, mut attempts) = (addresses.peekable(), FuturesUnordered::new());
+type Connecting<T> = BoxFuture<'static, io::Result<T>>;
+
+fn connect_tcp(address: SocketAddr) -> Connecting<TcpStream> {
+    Box::pin(TcpStream::connect(address))
+}
+
+/// Returns the connection of the first of `waiting` that succeeds. The next one begins when one fails, or is silent for a moment.
+async fn connect_any<T>(mut waiting: VecDeque<Connecting<T>>) -> io::Result<T> {
+    let mut attempts = FuturesUnordered::new();
     let mut first_error = None;
     loop {
-        attempts.extend(addresses.next().map(TcpStream::connect));
+        attempts.extend(waiting.pop_front());
         tokio::select! {
             attempt = attempts.next() => match attempt {
                 Some(Ok(stream)) => return Ok(stream),
                 Some(Err(error)) => first_error = first_error.or(Some(error)),
                 None => return Err(first_error.unwrap_or_else(|| io::ErrorKind::AddrNotAvailable.into())),
             },
-            () = tokio::time::sleep(FALLBACK_DELAY), if addresses.peek().is_some() => {}
+            () = tokio::time::sleep(FALLBACK_DELAY), if !waiting.is_empty() => {}
         }
     }
 }
@@ -264,13 +273,21 @@ impl Listener for tokio::net::TcpListener {
     }
 }
 
-/// Connects hyper and tonic clients through `network`.
+/// Connects tonic clients through `network`. `ip` is tried before the host of `uri`.
 pub(crate) async fn connect(
     network: Arc<dyn Network>,
     uri: http::Uri,
+    ip: Option<IpAddr>,
 ) -> io::Result<hyper_util::rt::TokioIo<Connection>> {
     let authority = uri.authority().map(ToString::to_string).unwrap_or_default();
-    let connection = network.connect(authority).await?;
+    let by_name = network.connect(authority);
+    let connection = match ip.zip(uri.port_u16()) {
+        Some(address) => {
+            let by_ip = network.connect(SocketAddr::from(address).to_string());
+            connect_any(VecDeque::from([by_ip, by_name])).await?
+        }
+        None => by_name.await?,
+    };
     Ok(hyper_util::rt::TokioIo::new(connection))
 }
 
@@ -283,9 +300,11 @@ mod tests {
         let listener = bind("127.0.0.1:0".parse().unwrap()).unwrap();
         let open = listener.local_addr().unwrap();
         let closed = SocketAddr::from(([127, 0, 0, 2], open.port()));
-        let stream = connect_any([closed, open].into_iter()).await.unwrap();
+        let attempts = [closed, open].map(connect_tcp);
+        let stream = connect_any(VecDeque::from(attempts)).await.unwrap();
         assert_eq!(stream.peer_addr().unwrap(), open);
-        let error = connect_any([closed].into_iter()).await.unwrap_err();
+        let attempts = [closed].map(connect_tcp);
+        let error = connect_any(VecDeque::from(attempts)).await.unwrap_err();
         assert_eq!(error.kind(), io::ErrorKind::ConnectionRefused);
     }
 

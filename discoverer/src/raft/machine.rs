@@ -113,7 +113,9 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
             replies.push(reply);
         }
         let key = |state: &State| (state.version, state.ignored_declaration);
-        if key(&self.state) != key(&self.states.borrow()) {
+        let is_new =
+            |known: &State| key(&self.state) != key(known) || self.state.members != known.members;
+        if is_new(&self.states.borrow()) {
             self.states.send_replace(Arc::new(self.state.clone()));
         }
         Ok(replies)

@@ -35,6 +35,7 @@ impl Service {
             role,
             http: request.http,
             grpc: request.grpc,
+            grpc_ip: request.grpc_ip,
             zone,
             joined: now,
             is_leaving: false,

@@ -247,6 +247,7 @@ impl Member {
             role: self.role.into(),
             http: self.http.clone(),
             grpc: self.grpc.clone(),
+            grpc_ip: self.grpc_ip.clone(),
             zone: self.zone.clone(),
             state: self.state().into(),
             since_millis: self.since.as_millis(),
@@ -286,6 +287,7 @@ impl Member {
             id: message.id,
             http: message.http,
             grpc: message.grpc,
+            grpc_ip: message.grpc_ip,
             zone: message.zone,
             disk_version: message.disk_version,
         })

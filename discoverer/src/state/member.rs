@@ -13,6 +13,8 @@ pub struct Member {
     pub http: String,
     /// `host:port` of its gRPC listener.
     pub grpc: String,
+    /// An IP address of the host of `grpc`, empty if unknown.
+    pub grpc_ip: String,
     /// Topology zone, empty if unknown.
     pub zone: String,
     /// When it got its ID.

@@ -13,6 +13,7 @@ fn member(role: Role, id: &str, grpc: &str) -> Member {
         role,
         http: "h:1".to_owned(),
         grpc: grpc.to_owned(),
+        grpc_ip: String::new(),
         zone: String::new(),
         joined: at(7),
         is_leaving: false,
@@ -583,4 +584,18 @@ fn another_cluster_changes_nothing_and_an_adopted_disk_only_the_counters() {
     assert!(!state.is_behind(adopted));
     assert_eq!((state.seen().cluster, &state.members), (7, &members));
     assert!(!state.deletions[0].selects(&model::Labels::from_pairs([("__name__", "x")])));
+}
+
+#[test]
+fn a_new_ip_is_kept_but_is_no_new_version() {
+    let mut state = State::default();
+    for ip in ["10.0.0.1", "10.0.0.2"] {
+        let join = Command::Join(Member {
+            grpc_ip: ip.to_owned(),
+            ..member(Role::Ruler, "a", "x:1")
+        });
+        state.apply(Command::decode(&join.encode()).unwrap());
+        assert_eq!(state.members[&NodeId(1)].grpc_ip, ip);
+        assert_eq!(state.version, 1, "earlier releases see no change");
+    }
 }

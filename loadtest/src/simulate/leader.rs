@@ -91,6 +91,7 @@ impl Leader {
         let member = Member {
             http: format!("{id}.ingester.pleiades:9090"),
             grpc: format!("{id}.ingester.pleiades:9095"),
+            grpc_ip: String::new(),
             id,
             role: Role::Ingester,
             zone: format!("zone-{zone}"),

@@ -158,7 +158,7 @@ pub(super) fn overlap(a: &Range<i64>, b: &Range<i64>) -> bool {
 /// Returns the time of `fault`, extended by `aftermath`.
 fn time_of(fault: &Fault, aftermath: i64) -> Range<i64> {
     let recovery = match fault.kind {
-        Kind::FailingDisk => REOPEN,
+        Kind::FailingDisk | Kind::RestartOnFullDisk => REOPEN,
         Kind::FullDisk => RENEW_LEASE,
         _ => 0,
     };

@@ -116,6 +116,7 @@ impl Holder {
                 role: identity.role.into(),
                 http: identity.http.clone(),
                 grpc: identity.grpc.clone(),
+                grpc_ip: (identity.grpc_ip.map(|ip| ip.to_string())).unwrap_or_default(),
                 zone: identity.zone.clone(),
                 node: disk.node.0,
                 previous_disk_version: disk.previous_version,
