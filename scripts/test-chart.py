@@ -399,6 +399,8 @@ def test_all_values() -> None:
     values["import"]["namespace"] = ""
     # This excludes `adopt` and `retention`.
     values["archive"]["readOnly"] = False
+    # These exclude `alertmanagerConfig`, the chart's Grafana, and its volume.
+    del values["alertmanager"]["existingSecret"], values["dashboards"]["namespace"], values["grafana"]["replicas"]
     run("kubectl create namespace all-values")
     run("kubectl create priorityclass monitoring")
     until("the namespace has its service account", lambda: "default" in run("kubectl -n all-values get serviceaccounts"))
