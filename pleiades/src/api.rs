@@ -3,6 +3,7 @@ use std::{sync::Arc, time::Duration};
 
 use anyhow::{Context as _, bail};
 use fetch::{Client, Request};
+use http::StatusCode;
 use model::{Labels, Matcher, Millis, NameValidation, Timestamp, quote::quote};
 use serde_json::Value;
 use url::form_urlencoded::Serializer;
@@ -44,7 +45,13 @@ impl Api {
 
     /// Returns the whole JSON of a successful response. Sends a POST if there is a `form`.
     pub(crate) async fn call(&self, path: &str, form: Option<String>) -> anyhow::Result<Value> {
-        success(&self.client.call(&self.request(path), form).await?.body)
+        let response = self.client.call(&self.request(path), form).await?;
+        if response.status == StatusCode::NOT_FOUND && response.body.is_empty() {
+            bail!(
+                "the server has no Prometheus API, as ingesters, discoverers and rulers have none: give the URL of a querier, or of `pleiades all`"
+            );
+        }
+        success(&response.body)
     }
 
     /// Returns the data at `path`.

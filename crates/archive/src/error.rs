@@ -103,6 +103,12 @@ fn cause_in(text: &str) -> String {
             let answer = answer
                 .trim_start_matches("HTTP error: ")
                 .trim_start_matches("Server returned non-2xx status code: ");
+            // The HTTP client repeats the request, as in `Get "URL": cause`.
+            let repeated = answer.split_once("\": ");
+            let answer = match repeated.filter(|(request, _)| request.contains(" \"http")) {
+                Some((_, cause)) => cause,
+                None => answer,
+            };
             let plain = answer
                 .split(['<', '\u{feff}'])
                 .next()
@@ -123,4 +129,18 @@ fn cause_in(text: &str) -> String {
         .chars()
         .take(MAX_CAUSE_CHARS)
         .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_failed_connection_is_shown_without_the_url() {
+        let url = "http://s3:9000/metrics?list-type=2&prefix=receipts%2F";
+        let text = format!(
+            "Generic S3 error: Error performing GET {url} in 5s, after 4 retries - HTTP error: Get \"{url}\": connection refused"
+        );
+        assert_eq!(cause_in(&text), "s3:9000: connection refused");
+    }
 }

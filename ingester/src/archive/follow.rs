@@ -194,6 +194,16 @@ impl Follower {
         } else {
             self.move_border(&mut situation).await;
         }
+        if !archive.settings.adopts {
+            // The other cluster may be the lost predecessor of this one. Queries of earlier times then ask the archive, and get a warning.
+            let is_foreign = matches!(owner, Err(FollowError::Refused(Refusal::Foreign)));
+            let first = if is_foreign {
+                Timestamp::MIN
+            } else {
+                Timestamp::MAX
+            };
+            archive.storage.update_listed(|listed| listed.first = first);
+        }
         archive.store_deletions(&mut situation, &owner?).await?;
         situation.catalog = archive.with_unreadable(&situation.catalog);
         self.confirm_spans(&situation.catalog).await?;

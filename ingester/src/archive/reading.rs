@@ -1,7 +1,7 @@
 //! Opens the packs of a selection for a query, and says what they lack.
 use std::sync::Arc;
 
-use ::archive::{Catalog, Condition, Error, Pack, PackName, Selection, SelectionError};
+use ::archive::{Catalog, Condition, Error, Pack, PackName, Refusal, Selection, SelectionError};
 use cluster::{ArchiveReport, ArchiveShare};
 use coverage::ShardTimes;
 use model::{Millis, TimeRange};
@@ -51,9 +51,7 @@ impl Archive {
             || catalog.entry_of(self.identity()).is_some();
         match catalog.start() {
             None => Err(Status::unavailable("the bucket is empty")),
-            Some(_) if !is_readable => {
-                Err(Status::unavailable("the bucket belongs to another cluster"))
-            }
+            Some(_) if !is_readable => Err(Status::unavailable(Refusal::Foreign.to_string())),
             Some(_) => Ok(catalog),
         }
     }

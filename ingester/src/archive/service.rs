@@ -1,8 +1,9 @@
 //! The gRPC service `Archive`.
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use ::archive::{DiskRecord, Removal};
+use ::archive::{Catalog, DiskRecord, Removal};
 use cluster::Listed;
+use coverage::{Archived, ShardTimes};
 use futures::stream::{self, BoxStream, StreamExt as _};
 use model::{Millis, TimeRange, Timestamp};
 use proto::{
@@ -52,6 +53,22 @@ fn last_deletion<T>(request: &Request<T>) -> u64 {
     number
         .and_then(|number| number.to_str().ok()?.parse().ok())
         .unwrap_or(0)
+}
+
+/// Returns the time after the last pack for which the disks do not stand, as after a recovery or a restore.
+fn lost_since_last_pack(catalog: &Catalog, border: Archived) -> ShardTimes {
+    let Some(end) = catalog.end() else {
+        return ShardTimes::new();
+    };
+    let after_end = |start: Timestamp, until: Timestamp| {
+        let start = start.max(end);
+        catalog.expected(start..until.max(start))
+    };
+    let lost = after_end(end, border.until);
+    match border.foreign {
+        Some(slots) => lost.union(&after_end(slots.start(), slots.end() + Millis::new(1))),
+        None => lost,
+    }
 }
 
 #[tonic::async_trait]
@@ -136,10 +153,12 @@ impl archive_server::Archive for Service {
         let damage = catalog
             .as_ref()
             .and_then(|catalog| archive.recent_damage(catalog));
-        let until = archive
-            .storage
-            .archived()
-            .map_or(Timestamp::MIN, |border| border.until);
+        let border = archive.storage.archived();
+        let until = border.map_or(Timestamp::MIN, |border| border.until);
+        let lost = match (&catalog, border) {
+            (Some(catalog), Some(border)) => lost_since_last_pack(catalog, border),
+            _ => ShardTimes::new(),
+        };
         let summarize = move || catalog.map(|catalog| catalog.summary(now, until));
         let summary = archive.node.offload().run(summarize).await;
         let (is_listed, summary) = (summary.is_some(), summary.unwrap_or_default());
@@ -170,7 +189,7 @@ impl archive_server::Archive for Service {
             n_bytes: summary.n_bytes,
             n_samples: summary.n_samples,
             absent_packs: summary.absent,
-            holes: summary.holes.encode(),
+            holes: summary.holes.union(&lost).encode(),
             removals: summary.removals.into_iter().map(removal).collect(),
         }))
     }

@@ -93,9 +93,15 @@ async fn a_new_cluster_and_a_laptop_answer_like_the_lost_one_up_to_its_last_pack
     })
     .await;
     until("it scrapes nevertheless", async || {
-        equal(api.value("count(up)").await?, 5.0)
+        let now = (site.midnight + 2 * HOUR + 1860) as f64;
+        equal(api.find_value("count(up)", now).await?, Some(5.0))
     })
     .await;
+    let history = api.answer(&site.instant("up", end)).await.unwrap();
+    assert!(
+        warning(&history).contains("add --archive.adopt"),
+        "{history}"
+    );
     stranger.stop().await.unwrap();
     let (laptop, api) = site.start_all("laptop", &["--archive.read-only"]).await;
     assert_eq!(answers(&site, &api, end).await.unwrap(), expected);
@@ -123,6 +129,18 @@ async fn a_new_cluster_and_a_laptop_answer_like_the_lost_one_up_to_its_last_pack
             && warning(answer).contains("lost before they reached the archive")
     };
     assert!(has_gap(&cluster.api().answer(&across).await.unwrap()));
+    until("the status shows the gap", async || {
+        let contents = &status(&cluster.api()).await?["contents"];
+        let from = contents["holes"][0]["from"].as_str();
+        equal(from.map(|text| &text[10..]), Some("T02:00:00Z"))
+    })
+    .await;
+    let ingester = format!(
+        "--url=http://{}",
+        cluster.member("ingester-0").unwrap().http
+    );
+    let refused = printed(&["archive", "status", &ingester]).await;
+    assert_prints(refused, 1, "give the URL of a querier");
     cluster.stop().await.unwrap();
 
     // The day's pack joins the hours of both clusters, and keeps the gap.
