@@ -156,7 +156,9 @@ fn command_lines_and_environment_variables_are_accepted_by_the_program() {
                 );
                 continue;
             };
-            let value = variable["value"].as_str().unwrap_or("pod-0");
+            let is_ip = variable["valueFrom"]["fieldRef"]["fieldPath"] == "status.podIP";
+            let of_pod = if is_ip { "127.0.0.1" } else { "pod-0" };
+            let value = variable["value"].as_str().unwrap_or(of_pod);
             line.push(match value {
                 "true" => format!("--{flag}"),
                 _ => format!("--{flag}={value}"),
