@@ -3,7 +3,7 @@
 //! A bundle is read from disk once, on the node where the user edits it. From then on it is sent to the other members
 //! as text, so that every role parses the same files, whatever its own disk contains.
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     io,
     path::{Path, PathBuf},
 };
@@ -11,13 +11,10 @@ use std::{
 use model::quote::quote;
 
 use crate::{
-    Config, Error, RuleError, RuleGroup, UnreadDocument, generated, glob, parse_rules, print, yaml,
+    Config, Error, RuleError, UnreadDocument, generated, glob, parse_rules,
+    precedence::{self, Precedence},
+    print, yaml,
 };
-
-/// The first line of a rule file whose rules apply only if no other file has a rule of the same name.
-///
-/// It lets `deploy/base/rules.yml` serve configurations that name only this file, without doubling alerts in the others.
-const FALLBACK_MARK: &str = "# pleiades:fallback";
 
 /// The main file and all files that its patterns match: rule files and files with scrape jobs.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -178,6 +175,7 @@ impl Bundle {
         for (path, text) in self.matching(&main.scrape_config_files) {
             redacted.files.insert(path.to_owned(), redact(text, &[])?);
         }
+        redacted.generated.remove(generated::GENERATED_SOURCES);
         if let Some(jobs) = redacted.generated.get_mut(generated::GENERATED_JOBS) {
             // An invalid file would be skipped.
             *jobs = redact(jobs, &[]).unwrap_or_default();
@@ -295,7 +293,7 @@ impl Config {
     /// [`GeneratedSummary`](crate::GeneratedSummary).
     pub fn from_bundle(bundle: &Bundle, context: &ParseContext<'_>) -> Result<Self, LoadError> {
         let mut config = bundle.parse_without_rules(context)?;
-        let mut fallback_files = Vec::new();
+        let mut precedences = BTreeMap::new();
         for (path, text) in bundle.matching(&config.rule_files) {
             let groups = parse_rules(path, text, config.global.names, context);
             let mut groups = groups.map_err(|errors| LoadError::Rules {
@@ -306,11 +304,8 @@ impl Config {
             config
                 .unread_documents
                 .extend(UnreadDocument::find(path, text));
-            if text.lines().next() == Some(FALLBACK_MARK) {
-                fallback_files.push(path);
-            }
+            precedences.insert(path.to_owned(), Precedence::of(text));
         }
-        remove_redefined(&mut config.rule_groups, &fallback_files);
         let is_missing =
             |name: &&String| !glob::has_wildcard(name) && !bundle.files.contains_key(*name);
         config.missing_rule_files = config
@@ -320,26 +315,9 @@ impl Config {
             .cloned()
             .collect();
         generated::merge(&mut config, &bundle.generated, bundle.directory(), context);
+        precedence::apply(&mut config, &precedences);
         Ok(config)
     }
-}
-
-/// Removes the rules of `fallback_files` whose name a rule of another file has, and the groups that this empties.
-fn remove_redefined(groups: &mut Vec<RuleGroup>, fallback_files: &[&str]) {
-    if fallback_files.is_empty() {
-        return;
-    }
-    let is_fallback = |group: &RuleGroup| fallback_files.contains(&group.file.as_str());
-    let others = groups.iter().filter(|group| !is_fallback(group));
-    let rules = others.flat_map(|group| &group.rules);
-    let defined: BTreeSet<String> = rules.map(|rule| rule.name().to_owned()).collect();
-    groups.retain_mut(|group| {
-        if !is_fallback(group) {
-            return true;
-        }
-        group.rules.retain(|rule| !defined.contains(rule.name()));
-        !group.rules.is_empty()
-    });
 }
 
 fn read(path: &Path) -> Result<String, LoadError> {

@@ -26,6 +26,10 @@ pub const GENERATED_ALERTING: &str = "alerting.yaml";
 pub const GENERATED_REMOTE_WRITE: &str = "remote_write.yaml";
 /// The prefix of the names of generated rule files.
 pub const GENERATED_RULES: &str = "rules/";
+/// The generated file with the last valid version of each object, from which the other files were made. It may contain secrets.
+pub const GENERATED_SOURCES: &str = "sources.json";
+/// The generated file that tells users which objects are invalid or unreadable, one notice in each line.
+pub const GENERATED_NOTICES: &str = "notices.txt";
 /// A generated rule file whose rules are confined to a namespace ends with this text and `label=namespace`.
 /// The line is a YAML comment, so that earlier releases can read the file.
 pub const CONFINED_MARK: &str = "# pleiades:confined ";
@@ -39,6 +43,8 @@ pub struct GeneratedSummary {
     pub jobs: BTreeSet<String>,
     /// The jobs and rule files that were skipped.
     pub skipped: Vec<SkippedPart>,
+    /// The lines of [`GENERATED_NOTICES`].
+    pub notices: Vec<String>,
     /// The only series that the templates of a rule file may query if there are teams, by the name of the file.
     pub confined: BTreeMap<String, Matcher>,
 }
@@ -79,6 +85,8 @@ pub(crate) fn merge(
             add_receivers(config, name, text, directory);
         } else if name.starts_with(GENERATED_RULES) {
             add_rules(config, &format!("{ORIGIN}{name}"), text, context);
+        } else if name == GENERATED_NOTICES {
+            config.generated.notices = text.lines().map(str::to_owned).collect();
         }
     }
 }
@@ -257,6 +265,15 @@ mod tests {
         let invalid = self::bundle("", &[(GENERATED_ALERTING, "alerting: 3")]);
         let config = Config::from_bundle(&invalid, &ParseContext::default()).unwrap();
         assert_eq!(config.generated.skipped.len(), 1);
+    }
+
+    #[test]
+    fn the_sources_are_not_part_of_a_redacted_bundle() {
+        let files = [(GENERATED_SOURCES, "hunter2"), (GENERATED_NOTICES, "a\nb")];
+        let redacted = bundle("", &files).redacted(&["alerting"]).unwrap();
+        assert!(redacted.generated.keys().eq([GENERATED_NOTICES]));
+        let config = Config::from_bundle(&redacted, &ParseContext::default()).unwrap();
+        assert_eq!(config.generated.notices, ["a", "b"]);
     }
 
     #[test]

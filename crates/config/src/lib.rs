@@ -23,6 +23,7 @@ mod kubernetes;
 mod main_file;
 mod otlp;
 mod path;
+mod precedence;
 mod print;
 mod printed;
 mod protocol;
@@ -56,8 +57,8 @@ pub use discovery::{
 pub use error::{Error, FieldError, UnreadDocument};
 pub use exposition::EscapingScheme as Escaping;
 pub use generated::{
-    CONFINED_MARK, GENERATED_ALERTING, GENERATED_JOBS, GENERATED_REMOTE_WRITE, GENERATED_RULES,
-    GeneratedSummary, SkippedPart,
+    CONFINED_MARK, GENERATED_ALERTING, GENERATED_JOBS, GENERATED_NOTICES, GENERATED_REMOTE_WRITE,
+    GENERATED_RULES, GENERATED_SOURCES, GeneratedSummary, SkippedPart,
 };
 pub use global::{Global, Limits};
 pub use http::{

@@ -113,32 +113,6 @@ fn a_rule_file_without_wildcards_that_does_not_exist_is_named() {
 }
 
 #[test]
-fn only_the_rules_of_a_fallback_file_yield_to_those_of_the_same_name() {
-    let group = |names: &[&str]| {
-        let rules = names
-            .iter()
-            .map(|name| format!("{{alert: {name}, expr: up}},"));
-        format!(
-            "groups: [{{name: g, rules: [{}]}}]",
-            String::from_iter(rules)
-        )
-    };
-    let loaded = |first: &str| {
-        let config = with_rule_files("a, b", &[("a", first), ("b", &group(&["X"]))]);
-        let names = |g: &RuleGroup| g.rules.iter().map(crate::Rule::name).collect();
-        config
-            .rule_groups
-            .iter()
-            .map(names)
-            .collect::<Vec<String>>()
-    };
-    let fallback = |names| format!("{FALLBACK_MARK}\r\n{}", group(names));
-    assert_eq!(loaded(&group(&["X", "Y"])), ["XY", "X"]);
-    assert_eq!(loaded(&fallback(&["X", "Y"])), ["Y", "X"]);
-    assert_eq!(loaded(&fallback(&["X"])), ["X"]);
-}
-
-#[test]
 fn a_job_name_in_two_files_is_rejected() {
     let bundle = Bundle {
         path: "/etc/p/prometheus.yml".into(),
