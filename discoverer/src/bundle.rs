@@ -2,6 +2,7 @@
 use std::path::PathBuf;
 
 use config::{Bundle, Config, LoadError};
+use model::NameValidation;
 use tracing::warn;
 
 use crate::state::ConfigBundle;
@@ -19,6 +20,18 @@ pub(crate) fn parser_input(bundle: &ConfigBundle) -> Bundle {
 /// Parses a committed configuration.
 pub(crate) fn parse(bundle: &ConfigBundle) -> Result<Config, LoadError> {
     cluster::read_config(&parser_input(bundle))
+}
+
+/// Returns the names of metrics and labels that a committed configuration allows.
+pub(crate) fn names(bundle: &ConfigBundle) -> NameValidation {
+    let main = Bundle {
+        path: PathBuf::from(&bundle.path),
+        main: bundle.main.clone(),
+        ..Bundle::default()
+    };
+    // `discovery` reports a configuration that cannot be parsed.
+    let config = cluster::read_config(&main);
+    config.map(|config| config.global.names).unwrap_or_default()
 }
 
 /// Logs the parts of `config` that are accepted but do nothing.

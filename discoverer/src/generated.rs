@@ -3,34 +3,34 @@
 //! ```text
 //! manifest of a Prometheus ──┐
 //! monitors, rules, probes ───┼──> operator::generate ──> files ──> SetGenerated, if they changed
-//! keys of Secrets ───────────┘
+//! keys of Secrets ───────────┤
+//! last valid versions ───────┘
 //! ```
 //!
 //! The leader commits it. It does so only once every readable kind of objects has been listed, and not while the API
 //! server is unreachable: until then the part that was committed last stays in use.
 mod manifest;
+mod problems;
 #[cfg(test)]
 mod tests;
 
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    sync::Arc,
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use config::KubernetesDiscovery;
-use operator::{Generated, Kind, Objects, Settings};
+use config::{GENERATED_NOTICES, KubernetesDiscovery};
+use operator::{Settings, Sources};
 use runtime::{Chain, Components};
 use tokio::sync::watch;
 use tracing::{info, warn};
 
-pub(crate) use self::manifest::Manifest;
 pub use self::manifest::ManifestError;
+pub(crate) use self::{manifest::Manifest, problems::Problems};
+use self::{manifest::Parsed, problems::Reporter};
 use crate::{
+    bundle,
     discovery::kube::{Cluster, KubernetesError, Values},
     metrics::Metrics,
     raft::{Group, WriteError},
-    state::{Command, Outcome},
+    state::{Command, ConfigBundle, Outcome},
 };
 
 /// Generates and commits configuration while this discoverer leads.
@@ -39,7 +39,7 @@ pub(crate) struct Generator {
     pub(crate) group: Group,
     pub(crate) components: Components,
     pub(crate) metrics: Arc<Metrics>,
-    pub(crate) settings: watch::Receiver<Arc<Settings>>,
+    pub(crate) manifest: watch::Receiver<Parsed>,
     /// The experimental parts of PromQL that rules may use.
     pub(crate) language: promql::Options,
     /// How to reach the API server.
@@ -77,14 +77,16 @@ enum GenerateError {
     Write(#[from] WriteError),
     #[error("generated configuration rejected: {0}")]
     Rejected(String),
+    /// An earlier release has committed the files, without their sources.
+    #[error("the objects of the kind {0} may not be listed: grant the discoverers list and watch")]
+    Unknown(&'static str),
 }
 
-/// Values of Secrets and reported errors, kept for one leadership.
+/// What is kept for one leadership.
 #[derive(Default)]
 struct Cache {
     values: Values,
-    reported: BTreeSet<(Kind, String, String, String)>,
-    reported_sections: Vec<String>,
+    problems: Problems,
     /// Whether it was logged that monitors and rules can cross the borders of teams.
     is_unconfined: bool,
 }
@@ -101,53 +103,59 @@ impl Generator {
     }
 
     async fn generate(&mut self, cluster: &Cluster) {
-        let mut cache = Cache::default();
-        let mut failed = false;
+        let (mut cache, mut reporter) = (Cache::default(), Reporter::default());
+        let mut wait = self.intervals.max_age;
         loop {
-            let wait = if failed {
-                self.intervals.retry
-            } else {
-                self.intervals.max_age
-            };
             tokio::select! {
                 () = cluster.changed() => {}
                 // The sender lives longer than the leadership.
-                Ok(()) = self.settings.changed() => {}
+                Ok(()) = self.manifest.changed() => {}
                 () = tokio::time::sleep(wait) => {}
             }
             tokio::time::sleep(self.intervals.debounce).await;
-            self.metrics.watched(&cluster.kind_states());
-            let Some((objects, unreadable)) = cluster.objects() else {
-                continue;
+            wait = match self.generate_once(cluster, &mut cache).await {
+                Ok(()) => self.intervals.max_age,
+                Err(error) => {
+                    warn!(error = %Chain(&error), "generating configuration failed, keeping the last one");
+                    self.intervals.retry
+                }
             };
-            let result = self
-                .generate_once(cluster, objects, unreadable, &mut cache)
-                .await;
-            failed = result.is_err();
-            if let Err(error) = result {
-                warn!(error = %Chain(&error), "generating configuration failed, keeping the last one");
-            }
+            self.metrics.watched(&cluster.watched());
+            self.metrics.problems(&cache.problems);
+            reporter.report(&cache.problems, cluster).await;
         }
     }
 
-    /// Generates configuration from `objects` and commits it if it changed.
+    /// Generates configuration and commits it if it changed. Does nothing until the manifest and the objects are known.
     async fn generate_once(
         &mut self,
         cluster: &Cluster,
-        objects: Objects,
-        mut unreadable: Vec<Kind>,
         cache: &mut Cache,
     ) -> Result<(), GenerateError> {
         let offload = self.components.offload;
-        let settings = self.settings.borrow_and_update().clone();
-        let is_unconfined = self.group.current().has_teams() && !settings.enforces_namespaces();
-        if !std::mem::replace(&mut cache.is_unconfined, is_unconfined) && is_unconfined {
-            warn!(
-                "without enforcedNamespaceLabel, whoever writes a rule or a monitor can read and forge the series of every team"
-            );
+        let Some(committed) = self.committed().await else {
+            return Ok(());
+        };
+        let files = Arc::clone(&committed);
+        let read = move || (Sources::of(&files.generated), bundle::names(&files));
+        let (sources, names) = offload.run(read).await;
+        let Some(settings) = self.settings(sources.as_ref(), cache) else {
+            return Ok(());
+        };
+        cache.problems.refusals = cluster.refusals(&settings);
+        let Some((mut objects, unknown)) = cluster.objects() else {
+            return Ok(());
+        };
+        // Objects that may not be listed may still exist.
+        for kind in unknown.into_iter().filter(|kind| settings.selects(*kind)) {
+            if let Some(sources) = &sources {
+                objects.objects.insert(kind, sources.objects(kind));
+            } else if kind.is_in(&committed.generated) {
+                return Err(GenerateError::Unknown(kind.name()));
+            }
         }
-        // A kind that the manifest no longer selects is removed, even if it cannot be read.
-        unreadable.retain(|kind| settings.selects(*kind));
+        (objects.last_valid, objects.names) = (sources.unwrap_or_default(), names);
+
         let needed = Arc::clone(&settings);
         let (objects, references) = offload
             .run(move || {
@@ -156,7 +164,9 @@ impl Generator {
             })
             .await;
         let values = (cache.values).get(&references, self.intervals.max_age, cluster);
-        let values = values.await?;
+        let values = values.await;
+        cache.problems.are_values_failing = values.is_err();
+        let values = values?;
         let language = self.language;
         let generate = move || {
             let context = cluster::parse_context(language);
@@ -164,30 +174,42 @@ impl Generator {
         };
         let generated = offload.run(generate).await;
         self.metrics.generated(&generated);
-        cache.report(&generated);
-        self.commit(generated, &unreadable).await
+        cache.problems.rejected = generated.rejected;
+        cache.problems.sections = generated.rejected_sections;
+        let mut files = generated.files;
+        let notices = cache.problems.notices();
+        files.extend(notices.map(|text| (GENERATED_NOTICES.to_owned(), text)));
+        if files == committed.generated {
+            return Ok(());
+        }
+        self.commit(files).await
     }
 
-    /// Commits the generated files if they changed. For the `unreadable` kinds, which may not be read, the committed files
-    /// are kept.
-    async fn commit(
-        &self,
-        mut generated: Generated,
-        unreadable: &[Kind],
-    ) -> Result<(), GenerateError> {
+    /// Waits for the first configuration, which generated files extend. Returns `None` when the group has stopped.
+    async fn committed(&self) -> Option<Arc<ConfigBundle>> {
         let mut state = self.group.state();
-        // Generated files extend a configuration, so wait for the first one.
-        let configured = state.wait_for(|state| state.config.is_some()).await;
-        let configured = configured.map(|state| state.config.clone());
-        if let Some(config) = configured.ok().flatten() {
-            generated.keep(&config.generated, unreadable);
-            if config.generated == generated.files {
-                return Ok(());
-            }
+        let state = state.wait_for(|state| state.config.is_some()).await;
+        state.ok()?.config.clone()
+    }
+
+    /// Returns the settings of the manifest, or those of its last valid version.
+    fn settings(&mut self, sources: Option<&Sources>, cache: &mut Cache) -> Option<Arc<Settings>> {
+        let manifest = self.manifest.borrow_and_update().clone();
+        cache.problems.manifest = manifest.as_ref().err().cloned();
+        let settings = (manifest.ok()).or_else(|| sources?.settings().map(Arc::new))?;
+        cache.problems.prometheus = (settings.namespace().to_owned(), settings.name().to_owned());
+        let is_unconfined = self.group.current().has_teams() && !settings.enforces_namespaces();
+        if !std::mem::replace(&mut cache.is_unconfined, is_unconfined) && is_unconfined {
+            warn!(
+                "without enforcedNamespaceLabel, whoever writes a rule or a monitor can read and forge the series of every team"
+            );
         }
-        let n_files = generated.files.len();
-        let command = Command::SetGenerated(generated.files);
-        match self.group.write(&command).await? {
+        Some(settings)
+    }
+
+    async fn commit(&self, files: BTreeMap<String, String>) -> Result<(), GenerateError> {
+        let n_files = files.len();
+        match self.group.write(&Command::SetGenerated(files)).await? {
             Outcome::Rejected(reason) => Err(GenerateError::Rejected(reason)),
             Outcome::Changed => {
                 let version = self.group.current().config_version();
@@ -214,30 +236,6 @@ pub(crate) async fn remove_generated(group: &Group) {
                 tokio::time::sleep(Intervals::default().retry).await;
             }
         }
-    }
-}
-
-impl Cache {
-    /// Logs objects that are rejected now and were not before.
-    fn report(&mut self, generated: &Generated) {
-        for reason in generated
-            .rejected_sections
-            .iter()
-            .filter(|reason| !self.reported_sections.contains(reason))
-        {
-            warn!(%reason, "section of the manifest rejected");
-        }
-        self.reported_sections
-            .clone_from(&generated.rejected_sections);
-        let all = generated.rejected.iter().map(|one| {
-            let (namespace, name) = (one.namespace.clone(), one.name.clone());
-            (one.kind, namespace, name, one.reason.clone())
-        });
-        let now: BTreeSet<_> = all.collect();
-        for (kind, namespace, name, reason) in now.difference(&self.reported) {
-            warn!(kind = kind.name(), %namespace, %name, %reason, "object rejected");
-        }
-        self.reported = now;
     }
 }
 

@@ -83,7 +83,7 @@ pub enum Error {
         /// The reason.
         source: ConfigurationError,
     },
-    /// The manifest of the `Prometheus` object is invalid.
+    /// The manifest of the `Prometheus` object is invalid, and no configuration was committed.
     #[error("error loading --operator.prometheus-file={}", path.display())]
     Manifest {
         /// The path of the manifest.
@@ -109,7 +109,7 @@ pub enum Error {
 
 /// Runs a discoverer with its Raft log in `store` until `shutdown` is cancelled.
 ///
-/// The first start fails if the configuration is invalid. Once a configuration has been committed, an invalid file is
+/// The first start fails if the configuration or the manifest is invalid. Once a configuration has been committed, an invalid file is
 /// reported and the committed one stays in use.
 ///
 /// # Errors
@@ -133,20 +133,14 @@ pub fn run(
             skip_unsupported_sd: settings.skip_unsupported_sd,
             offload: components.offload,
         };
-        if let Err(source) = config_source.load(None).await
+        let mut manifest =
+            (settings.operator_file.clone()).map(|path| Manifest::new(path, components.offload));
+        if let Err(invalid) = check_files(&config_source, manifest.as_mut()).await
             && (settings.needs_valid_files
                 || !raft::has_configuration(Arc::clone(&store), components.offload).await?)
         {
-            let path = settings.config_file;
-            return Err(Error::Configuration { path, source });
+            return Err(invalid);
         }
-        let manifest = match settings.operator_file.clone() {
-            Some(path) => {
-                let read = Manifest::read(path.clone(), components.offload).await;
-                Some(read.map_err(|source| Error::Manifest { path, source })?)
-            }
-            None => None,
-        };
         let mut tasks = Tasks::new(shutdown);
         let peers = settings.peers.clone();
         let id = settings.member.identity.id.clone();
@@ -179,7 +173,7 @@ pub fn run(
             group: group.clone(),
             components: components.clone(),
             metrics: Arc::clone(&metrics),
-            settings: manifest.settings(),
+            manifest: manifest.subscribe(),
             language: settings.language,
             api: config::KubernetesDiscovery::default(),
             intervals: Intervals::default(),
@@ -241,6 +235,16 @@ pub fn run(
         tasks.spawn("http", |stop| listeners.http.serve(pages, stop));
         Ok(tasks.run(SHUTDOWN_TIMEOUT).await?)
     })
+}
+
+/// Reads the files of a start, and returns the first error.
+async fn check_files(config: &ConfigSource, manifest: Option<&mut Manifest>) -> Result<(), Error> {
+    if let Some(manifest) = manifest {
+        let (result, path) = (manifest.reload().await, manifest.path.clone());
+        result.map_err(|source| Error::Manifest { path, source })?;
+    }
+    let (result, path) = (config.load(None).await, config.path.clone());
+    (result.map(drop)).map_err(|source| Error::Configuration { path, source })
 }
 
 /// Reports the discovery mechanisms that each committed configuration uses and that are skipped.

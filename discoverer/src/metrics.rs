@@ -11,7 +11,8 @@ use prometheus_client::{
 use runtime::Register as _;
 
 use crate::{
-    discovery::{self, kube::KindState},
+    discovery::{self, kube::Refusal},
+    generated::Problems,
     raft::Leadership,
     state::State,
     targets::Targets,
@@ -32,6 +33,27 @@ impl From<Kind> for KindLabel {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct RefusalLabels {
+    kind: &'static str,
+    reason: &'static str,
+}
+
+/// The label `namespace` is that of the discoverer's own pod.
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct InvalidLabels {
+    kind: &'static str,
+    object_namespace: String,
+    name: String,
+    kept: &'static str,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct MemberLabels {
+    member: String,
+    role: &'static str,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct MemberLabel {
     member: String,
 }
@@ -42,6 +64,7 @@ pub(crate) struct Metrics {
     leader: Gauge,
     members: Gauge,
     missing_ingesters: Gauge,
+    missing_members: Family<MemberLabels, Gauge>,
     underreplicated_shards: Gauge,
     crowded_shards: Gauge,
     clock_offsets: Family<MemberLabel, Gauge<f64, AtomicU64>>,
@@ -59,6 +82,8 @@ pub(crate) struct Metrics {
     watched: Family<KindLabel, Gauge>,
     selected: Family<KindLabel, Gauge>,
     rejected: Family<KindLabel, Gauge>,
+    invalid: Family<InvalidLabels, Gauge>,
+    unreadable: Family<RefusalLabels, Gauge>,
 }
 
 impl Metrics {
@@ -68,6 +93,7 @@ impl Metrics {
 leader: r.add("pleiades_discoverer_leader", "1 if this discoverer leads"),
 members: r.add("pleiades_discoverer_members", "Members of the cluster, whatever their role and state"),
 missing_ingesters: r.add("pleiades_discoverer_missing_ingesters", "Ingesters that did not leave the cluster and have no lease"),
+missing_members: r.add("pleiades_discoverer_member_missing", "1 for each member that did not leave the cluster and has no lease; only the leader reports it"),
 underreplicated_shards: r.add("pleiades_discoverer_underreplicated_shards", "Shards with fewer complete copies than the replication factor; 0 unless this discoverer leads"),
 crowded_shards: r.add("pleiades_discoverer_crowded_shards", "Shards whose copies share a zone although there are enough zones; 0 unless this discoverer leads"),
 clock_offsets: r.add("pleiades_discoverer_clock_offset_seconds", "How far the clock of a member is ahead of that of most members; only the leader knows"),
@@ -83,15 +109,17 @@ assignments: r.add("pleiades_discoverer_assignment_messages", "Assignment messag
 watched: r.add("pleiades_operator_watched", "1 if all objects of the kind are known, 0 if the kind is not installed or may not be read"),
 selected: r.add("pleiades_operator_selected", "Objects of the kind that the manifest selects, including rejected ones"),
 rejected: r.add("pleiades_operator_refused", "Objects of the kind that the manifest selects and that were rejected"),
+invalid: r.add("pleiades_operator_invalid", "1 for each selected object that was rejected; kept says whether its last valid version is in use"),
+unreadable: r.add("pleiades_operator_unreadable", "1 for each kind that the manifest needs and that is not installed, may not be listed or fails to be read"),
 discovery: Arc::new(discovery::Metrics::new(r)),
 }
     }
 
     /// Records which kinds of objects are known.
-    pub(crate) fn watched(&self, states: &[(Kind, KindState)]) {
-        for (kind, state) in states {
+    pub(crate) fn watched(&self, kinds: &[(Kind, bool)]) {
+        for (kind, is_watched) in kinds {
             let gauge = self.watched.get_or_create(&KindLabel::from(*kind));
-            gauge.set(i64::from(*state == KindState::Listed));
+            gauge.set(i64::from(*is_watched));
         }
     }
 
@@ -106,11 +134,46 @@ discovery: Arc::new(discovery::Metrics::new(r)),
         }
     }
 
+    /// Records which objects are invalid, and which kinds cannot be listed.
+    pub(crate) fn problems(&self, problems: &Problems) {
+        self.invalid.clear();
+        let invalid = |kind, namespace: &str, name: &str, is_kept| {
+            let labels = InvalidLabels {
+                kind,
+                object_namespace: namespace.to_owned(),
+                name: name.to_owned(),
+                kept: if is_kept { "true" } else { "false" },
+            };
+            self.invalid.get_or_create(&labels).set(1);
+        };
+        for one in &problems.rejected {
+            invalid(one.kind.name(), &one.namespace, &one.name, one.is_kept);
+        }
+        if problems.manifest.is_some() || !problems.sections.is_empty() {
+            let (namespace, name) = &problems.prometheus;
+            invalid("Prometheus", namespace, name, problems.sections.is_empty());
+        }
+        self.unreadable.clear();
+        let refused = problems
+            .refusals
+            .iter()
+            .map(|&(kind, refusal)| match refusal {
+                Refusal::NotInstalled => (kind, "not_installed"),
+                Refusal::Forbidden => (kind, "forbidden"),
+            });
+        let failed = problems.are_values_failing.then_some(("Secret", "failed"));
+        for (kind, reason) in refused.chain(failed) {
+            let labels = RefusalLabels { kind, reason };
+            self.unreadable.get_or_create(&labels).set(1);
+        }
+    }
+
     /// Removes the metrics that only a leader knows.
     pub(crate) fn clear_generated(&self) {
         self.watched.clear();
         self.selected.clear();
         self.rejected.clear();
+        self.problems(&Problems::default());
     }
 
     /// Records the numbers of shards with too few copies, and with copies in too few zones.
@@ -157,6 +220,16 @@ discovery: Arc::new(discovery::Metrics::new(r)),
         self.members.set(state.members.len() as i64);
         let missing = state.ingesters().filter(|(_, m)| m.away_since().is_some());
         self.missing_ingesters.set(missing.count() as i64);
+        self.missing_members.clear();
+        for member in state.members.values() {
+            if leads && member.away_since().is_some() {
+                let labels = MemberLabels {
+                    member: member.id.clone(),
+                    role: cluster::role_name(member.role).unwrap_or_default(),
+                };
+                self.missing_members.get_or_create(&labels).set(1);
+            }
+        }
         self.replication_factor
             .set(state.replication.map_or(0, |factor| factor.get() as i64));
         self.epoch.set(state.epoch() as i64);

@@ -36,6 +36,8 @@ pub(crate) struct Configuration {
     pub(crate) rule_groups: Vec<config::RuleGroup>,
     /// Their default `query_offset`.
     pub(crate) rule_query_offset: Millis,
+    /// What is wrong with custom resources, for the web UI.
+    pub(crate) notices: Vec<String>,
     /// Whether this process could parse it.
     pub(crate) is_valid: bool,
 }
@@ -55,6 +57,7 @@ impl Default for Configuration {
             sources: Arc::default(),
             rule_groups: Vec::new(),
             rule_query_offset: Millis::ZERO,
+            notices: Vec::new(),
             is_valid: true,
         }
     }
@@ -71,6 +74,7 @@ impl Configuration {
         match committed.config {
             Some(config) => Self {
                 text: config.redacted_yaml(&bundle).unwrap_or_default(),
+                notices: notices(&config.generated),
                 recordings: Recordings::of(&config),
                 otlp: Some(config.otlp.clone()),
                 external_labels: config.global.external_labels.clone(),
@@ -96,6 +100,22 @@ impl Configuration {
     }
 }
 
+/// Returns the first notices about custom resources, and one that counts the others.
+fn notices(generated: &config::GeneratedSummary) -> Vec<String> {
+    const MAX_NOTICES: usize = 5;
+    let skipped = generated.skipped.iter();
+    let skipped =
+        skipped.map(|part| format!("A custom resource conflicts with prometheus.yml: {part}"));
+    let mut notices = Vec::from_iter(generated.notices.iter().cloned().chain(skipped));
+    if notices.len() > MAX_NOTICES {
+        let n_others = notices.split_off(MAX_NOTICES - 1).len();
+        notices.push(format!(
+            "There are {n_others} more problems with custom resources. The log of the leading discoverer has all."
+        ));
+    }
+    notices
+}
+
 /// Follows the configuration that the cluster commits.
 pub(crate) async fn follow(
     components: Components,
@@ -110,5 +130,24 @@ pub(crate) async fn follow(
         let own = components.clone();
         let parse = move || Configuration::of(committed, &own);
         to.send_replace(Arc::new(components.offload.run(parse).await));
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn many_notices_are_counted() {
+        let of = |n: usize| {
+            notices(&config::GeneratedSummary {
+                notices: (0..n).map(|i| i.to_string()).collect(),
+                ..Default::default()
+            })
+        };
+        assert_eq!(of(5), ["0", "1", "2", "3", "4"]);
+        let many = of(100);
+        assert_eq!(many[..4], ["0", "1", "2", "3"]);
+        assert!(many.len() == 5 && many[4].starts_with("There are 96 more"));
     }
 }

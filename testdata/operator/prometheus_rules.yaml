@@ -23,7 +23,7 @@ spec:
     rules:
     - {alert: OvenCold, expr: oven_celsius < 180, for: 5m}
 ---
-# rejected: 8:19: group "orders", rule 1, "OrdersWait": could not parse expression: 1:17: parse error: unexpected end of input
+# rejected: group "orders", rule 1, "OrdersWait": could not parse expression: 1:17: parse error: unexpected end of input
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata: {name: orders, namespace: shop, uid: 5e1d2f60-0003}

@@ -52,7 +52,7 @@ spec:
   selector: {matchLabels: {app: safe}}
   endpoints: [{port: metrics, bearerTokenFile: /var/run/secrets/kubernetes.io/serviceaccount/token}]
 ---
-# rejected: spec.endpoints[0].authorization.credentials: key "token" in secret "shop/forgotten" not found
+# rejected: spec.endpoints[0].authorization.credentials: key "token" in secret "shop/forgotten" not found, or not readable
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata: {name: website, namespace: shop}

@@ -6,7 +6,7 @@ use std::{
 
 use config::{
     Bundle, Config, GENERATED_ALERTING, GENERATED_JOBS, GENERATED_REMOTE_WRITE, GENERATED_RULES,
-    LoadError, ParseContext, parse_rules,
+    GENERATED_SOURCES, LoadError, ParseContext, RuleError, parse_rules,
 };
 use model::NameValidation;
 use serde_json::{Map, Value, json};
@@ -22,13 +22,14 @@ use crate::{
     relabel_check::invalid_rule,
     remote_write, rules, scrape_config, service_monitor,
     settings::Settings,
+    sources::Sources,
 };
 
 /// The configuration that was generated from the selected objects.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Generated {
     /// The generated files by name, as in [`config::Bundle::generated`]: one file with all jobs and one with the
-    /// Alertmanagers, unless there are none, and a rule file for each PrometheusRule.
+    /// Alertmanagers, unless there are none, a rule file for each PrometheusRule, and their [`Sources`].
     pub files: BTreeMap<String, String>,
     /// The objects that were rejected.
     pub rejected: Vec<RejectedObject>,
@@ -38,8 +39,8 @@ pub struct Generated {
     pub selected: BTreeMap<Kind, usize>,
 }
 
-/// An object that was rejected and has no effect.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// An object whose current version was rejected.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct RejectedObject {
     /// Its kind.
     pub kind: Kind,
@@ -47,18 +48,25 @@ pub struct RejectedObject {
     pub namespace: String,
     /// Its name.
     pub name: String,
+    /// Its UID.
+    pub uid: String,
     /// The reason, including the path of the field.
     pub reason: String,
+    /// Whether its last valid version is in use. Otherwise the object has no effect.
+    pub is_kept: bool,
 }
 
-/// Returns the keys of Secrets and ConfigMaps that the selected objects refer to.
+/// Returns the keys of Secrets and ConfigMaps that the selected objects or their last valid versions refer to.
 pub fn references(settings: &Settings, objects: &Objects) -> BTreeSet<Reference> {
     let lookup = ValueLookup::Record(RefCell::default());
     let _ = own_files(settings, &lookup);
     for kind in Kind::ALL {
         for object in settings.selected(kind, objects) {
-            // Errors are reported by `generate`.
-            let _: Result<_> = jobs(settings, &object, &lookup);
+            let last_valid = objects.last_valid.version_of(&object);
+            for version in last_valid.into_iter().chain([object]) {
+                // Errors are reported by `generate`.
+                let _: Result<_> = jobs(settings, &version, &lookup);
+            }
         }
     }
     match lookup {
@@ -67,8 +75,8 @@ pub fn references(settings: &Settings, objects: &Objects) -> BTreeSet<Reference>
     }
 }
 
-/// Generates configuration from the selected objects. Each object is validated on its own, and invalid ones are
-/// rejected. `values` contains the values of [`references`]; some may be missing. Rules are checked in `context`.
+/// Generates configuration from the selected objects. Each object is validated on its own, and an invalid one is
+/// replaced by its last valid version, if that is still valid. `values` contains the values of [`references`]; some may be missing. Rules are checked in `context`.
 pub fn generate(
     settings: &Settings,
     objects: &Objects,
@@ -77,32 +85,38 @@ pub fn generate(
 ) -> Generated {
     let lookup = ValueLookup::Resolve(values);
     let (mut generated, mut all_jobs) = (Generated::default(), Vec::new());
+    let mut sources = Sources::new(settings);
+    let mut add = |object: &Object<'_>| -> Result<()> {
+        if object.kind == Kind::PrometheusRule {
+            let (name, text) = checked_rules(settings, object, objects.names, context)?;
+            let name = format!("{GENERATED_RULES}{name}");
+            generated.files.insert(name, text);
+        } else {
+            all_jobs.extend(checked_jobs(settings, object, objects.names, &lookup)?);
+        }
+        sources.insert(object);
+        Ok(())
+    };
     for kind in Kind::ALL {
         let selected = settings.selected(kind, objects);
         generated.selected.insert(kind, selected.len());
         for object in selected {
-            let made = match kind {
-                Kind::PrometheusRule => {
-                    checked_rules(settings, &object, context).map(|(name, text)| {
-                        generated
-                            .files
-                            .insert(format!("{GENERATED_RULES}{name}"), text);
-                    })
-                }
-                _ => checked_jobs(settings, &object, &lookup).map(|jobs| all_jobs.extend(jobs)),
-            };
-            if let Err(Reason(reason)) = made {
+            if let Err(Reason(reason)) = add(&object) {
+                let last_valid = objects.last_valid.version_of(&object);
                 generated.rejected.push(RejectedObject {
                     kind,
                     namespace: object.namespace.to_owned(),
                     name: object.name.to_owned(),
+                    uid: object.uid.to_owned(),
                     reason,
+                    is_kept: last_valid.is_some_and(|version| add(&version).is_ok()),
                 });
             }
         }
     }
+    (generated.files).insert(GENERATED_SOURCES.to_owned(), sources.file());
     if !all_jobs.is_empty() {
-        let text = jobs_file(&all_jobs);
+        let text = file_text(&json!({"scrape_configs": all_jobs}));
         generated.files.insert(GENERATED_JOBS.to_owned(), text);
     }
     for (name, text) in own_files(settings, &lookup) {
@@ -143,20 +157,25 @@ fn jobs(
     }
 }
 
-/// Writes a file of scrape jobs. The format is JSON, which is valid YAML.
-pub(crate) fn jobs_file(jobs: &[Map<String, Value>]) -> String {
-    serde_json::to_string_pretty(&json!({"scrape_configs": jobs}))
-        .expect("a tree of values can be written")
+/// Writes a generated file. The format is JSON, which is valid YAML.
+fn file_text(file: &Value) -> String {
+    serde_json::to_string_pretty(file).expect("a tree of values can be written")
 }
 
 /// Returns the jobs of an object if they form a valid configuration.
 fn checked_jobs(
     settings: &Settings,
     object: &Object<'_>,
+    names: NameValidation,
     lookup: &ValueLookup<'_>,
 ) -> Result<Vec<Map<String, Value>>> {
     let jobs = jobs(settings, object, lookup)?;
-    let text = jobs_file(&jobs);
+    let scheme = match names {
+        NameValidation::Utf8 => "utf8",
+        NameValidation::Legacy => "legacy",
+    };
+    let global = json!({"metric_name_validation_scheme": scheme});
+    let text = file_text(&json!({"global": global, "scrape_configs": jobs}));
     let config = parse_config(&text).map_err(|cause| {
         let class = settings.class(&object.spec()).ok();
         let fields = [Some(object.spec()), class].into_iter().flatten();
@@ -173,14 +192,23 @@ fn checked_jobs(
 fn checked_rules(
     settings: &Settings,
     object: &Object<'_>,
+    names: NameValidation,
     context: &ParseContext<'_>,
 ) -> Result<(String, String)> {
     let (name, text) = rules::file(settings, object)?;
-    let groups = parse_rules(&name, &text, NameValidation::Utf8, context);
+    let groups = parse_rules(&name, &text, names, context);
     match groups {
         Ok(_) => Ok((name, text)),
         Err(errors) => {
-            let texts: Vec<String> = errors.iter().map(ToString::to_string).collect();
+            // Positions refer to the generated text, which users never see.
+            let describe = |error: &RuleError| match error {
+                RuleError::Text(error) => describe_error(error, &text),
+                other => {
+                    let is_position = |c: char| c.is_ascii_digit() || c == ':' || c == ' ';
+                    other.to_string().trim_start_matches(is_position).to_owned()
+                }
+            };
+            let texts: Vec<String> = errors.iter().map(describe).collect();
             Err(Reason(texts.join("; ")))
         }
     }

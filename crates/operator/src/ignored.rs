@@ -38,18 +38,26 @@ const ADVICE: [(&str, &str); 4] = [
 ];
 
 /// Returns a warning for each ignored field that has a replacement, and one for all others.
+///
+/// A misspelt field is an error. No API server has checked the manifest, and the typo could remove all rules or a restriction.
 pub(crate) fn warnings(spec: &Field<'_>) -> Result<Vec<String>> {
+    let selectors = Kind::ALL.into_iter().flat_map(|kind| {
+        ["Selector", "NamespaceSelector"].map(|suffix| format!("{}{suffix}", kind.stem()))
+    });
+    let used = Vec::from_iter(USED.split(' ').map(str::to_owned).chain(selectors));
     let (mut warnings, mut others) = (Vec::new(), Vec::new());
     for (name, field) in spec.fields()? {
         let is_in = |list: &str| list.split(' ').any(|listed| listed == name);
-        let selects = |kind: &Kind| {
-            matches!(
-                name.strip_prefix(kind.stem()),
-                Some("Selector" | "NamespaceSelector")
-            )
-        };
-        if is_in(USED) || Kind::ALL.iter().any(selects) || is_empty(&field.value()) {
-            continue;
+        let distances = used
+            .iter()
+            .map(|one| (strsim::osa_distance(one, name), one));
+        match distances.min() {
+            Some((0, _)) => continue,
+            Some((1 | 2, meant)) => {
+                return Err(field.reason(format!("unknown field: did you mean {meant}?")));
+            }
+            _ if is_empty(&field.value()) => continue,
+            _ => {}
         }
         match ADVICE.iter().find(|(_, list)| is_in(list)) {
             Some((advice, _)) => warnings.push(format!("spec.{name} is ignored: {advice}")),
@@ -80,6 +88,32 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn a_misspelt_field_is_an_error() {
+        let error = |spec: &str| {
+            let text = format!("apiVersion: monitoring.coreos.com/v1\nkind: Prometheus\n{spec}");
+            crate::Settings::parse(&text).err().map(|e| e.to_string())
+        };
+        for (spec, message) in [
+            (
+                "spec: {rulesSelector: {}}",
+                "spec.rulesSelector: unknown field: did you mean ruleSelector?",
+            ),
+            (
+                "spec: {enforcedNamespaceLable: a}",
+                "did you mean enforcedNamespaceLabel?",
+            ),
+            (
+                "spec: {ruleSelector: {matchLabel: {a: b}}}",
+                "spec.ruleSelector.matchLabel: unknown field",
+            ),
+            ("sepc: {ruleSelector: {}}", "spec: the field is required"),
+        ] {
+            assert!(error(spec).unwrap().contains(message), "{spec}");
+        }
+        assert_eq!(error("spec: {nodeSelector: {a: b}, remoteRead: []}"), None);
+    }
 
     #[test]
     fn every_field_without_effect_is_named() {

@@ -7,8 +7,8 @@
 //! ```
 //!
 //! Jobs have the same names, order and relabeling rules as with the operator, so that existing dashboards and alerts
-//! continue to work. An invalid object is rejected with a reason and affects no other object. The output depends only
-//! on the objects, not on their order.
+//! continue to work. An invalid object is rejected with a reason and affects no other object, and its last valid version takes
+//! its place. The output does not depend on the order of the objects.
 //!
 //! Source: `pkg/prometheus/promcfg.go`, `pkg/prometheus/resource_selector.go`, `pkg/operator/rules.go` and
 //! `pkg/namespacelabeler/labeler.go` in the Prometheus Operator.
@@ -21,7 +21,6 @@ mod generate;
 mod ignored;
 mod job;
 mod json_path;
-mod keep;
 mod manifest;
 mod object;
 mod pod_monitor;
@@ -35,6 +34,7 @@ mod scrape_config;
 mod selector;
 mod service_monitor;
 mod settings;
+mod sources;
 #[cfg(test)]
 mod tests;
 
@@ -42,3 +42,4 @@ pub use generate::{Generated, RejectedObject, generate, references};
 pub use object::{Kind, Objects};
 pub use reference::{Reference, Store};
 pub use settings::{Error, Settings};
+pub use sources::Sources;

@@ -76,6 +76,6 @@ fn plain(namespace: &str, class: Option<&str>) -> Objects {
     };
     Objects {
         objects: Kind::ALL.into_iter().map(object).collect(),
-        namespaces: BTreeMap::new(),
+        ..Objects::default()
     }
 }

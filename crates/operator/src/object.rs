@@ -1,9 +1,10 @@
 //! The supported custom resources and the objects of a cluster.
 use std::collections::BTreeMap;
 
+use model::NameValidation;
 use serde_json::Value;
 
-use crate::field::Field;
+use crate::{field::Field, sources::Sources};
 
 /// A kind of custom resource that configuration is generated from.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -74,13 +75,17 @@ impl Kind {
     }
 }
 
-/// The objects of a cluster.
+/// The objects of a cluster, and what the committed configuration means for them.
 #[derive(Clone, Debug, Default)]
 pub struct Objects {
     /// Custom resources as the API returns them.
     pub objects: BTreeMap<Kind, Vec<Value>>,
     /// The labels of each namespace, by name.
     pub namespaces: BTreeMap<String, BTreeMap<String, String>>,
+    /// The versions that take the place of invalid objects.
+    pub last_valid: Sources,
+    /// The names of metrics and labels that `prometheus.yml` allows.
+    pub names: NameValidation,
 }
 
 /// A custom resource with its metadata.
@@ -106,6 +111,10 @@ impl<'v> Object<'v> {
             uid: text("uid").unwrap_or(""),
             root,
         })
+    }
+
+    pub(crate) fn value(&self) -> Value {
+        self.root.value()
     }
 
     pub(crate) fn labels(&self) -> BTreeMap<String, String> {

@@ -66,6 +66,14 @@ impl ValueLookup<'_> {
         let (Some(name), key) = (name, field.get("key").str()?.unwrap_or("")) else {
             return Ok(None);
         };
+        // The name becomes a part of a URL, and a request that fails would delay all other objects.
+        if !config::is_dns_subdomain(name) {
+            let message = format!(
+                "{} is not a valid name of a Secret or ConfigMap",
+                quote(name)
+            );
+            return Err(field.get("name").reason(message));
+        }
         let reference = Reference {
             store,
             namespace: namespace.to_owned(),
@@ -79,7 +87,7 @@ impl ValueLookup<'_> {
             }
             Self::Resolve(values) => match values.get(&reference) {
                 Some(value) => Ok(Some(value.clone())),
-                None => Err(field.reason(format!("{reference} not found"))),
+                None => Err(field.reason(format!("{reference} not found, or not readable"))),
             },
         }
     }

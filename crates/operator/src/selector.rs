@@ -41,7 +41,13 @@ impl Selector {
         if !field.is_present() {
             return Ok(None);
         }
-        let equal_field = field.object()?.get("matchLabels");
+        // Without its misspelt field, a selector would select everything.
+        let is_unknown = |name: &&str| !["matchLabels", "matchExpressions"].contains(name);
+        if let Some(name) = field.fields()?.into_keys().find(is_unknown) {
+            let message = "unknown field: a selector has matchLabels and matchExpressions";
+            return Err(field.get(name).reason(message));
+        }
+        let equal_field = field.get("matchLabels");
         let equal = equal_field.labels()?;
         for (key, value) in &equal {
             let message = syntax::key_error(key).or_else(|| syntax::value_error(value));

@@ -59,7 +59,9 @@ impl Settings {
         let namespace = root.get("metadata").object()?.get("namespace");
         let namespace = namespace.text()?.unwrap_or("default").to_owned();
         let spec = root.get("spec");
-        spec.object()?;
+        if !spec.object()?.is_present() {
+            return Err(spec.reason("the field is required").into());
+        }
         let mut selections = BTreeMap::new();
         for kind in Kind::ALL {
             selections.insert(kind, selection(&spec, kind)?);
@@ -93,11 +95,17 @@ impl Settings {
         }
     }
 
-    pub(crate) fn namespace(&self) -> &str {
+    pub(crate) fn manifest(&self) -> &Value {
+        &self.manifest
+    }
+
+    /// Returns the namespace of the `Prometheus` object.
+    pub fn namespace(&self) -> &str {
         &self.namespace
     }
 
-    pub(crate) fn name(&self) -> &str {
+    /// Returns the name of the `Prometheus` object.
+    pub fn name(&self) -> &str {
         self.manifest["metadata"]["name"]
             .as_str()
             .unwrap_or_default()

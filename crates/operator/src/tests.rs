@@ -2,6 +2,7 @@ mod corpus;
 mod generated;
 mod honoured;
 mod hostile;
+mod kept;
 mod shop;
 
 use std::collections::BTreeMap;

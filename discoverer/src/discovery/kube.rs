@@ -15,6 +15,7 @@ mod client;
 mod custom;
 mod endpoint;
 mod endpoints;
+mod events;
 mod ingress;
 mod inventory;
 mod labels;
@@ -39,7 +40,7 @@ use tracing::warn;
 use super::size;
 
 pub use client::KubernetesError;
-pub(crate) use custom::{Cluster, KindState};
+pub(crate) use custom::{Cluster, Refusal};
 pub(crate) use objects::Objects;
 use objects::Tables;
 pub use own_pods::Pods;

@@ -19,71 +19,71 @@ pub enum ManifestError {
     Invalid(#[from] operator::Error),
 }
 
-/// A manifest file and the settings that it contained last.
-pub(crate) struct Manifest {
-    path: PathBuf,
-    text: String,
-    offload: Offload,
-    settings: watch::Sender<Arc<operator::Settings>>,
-}
+/// The settings in the manifest, or the reason why it has none.
+pub(crate) type Parsed = Result<Arc<operator::Settings>, String>;
 
-fn settings(text: &str) -> Result<Arc<operator::Settings>, ManifestError> {
-    let settings = operator::Settings::parse(text)?;
-    for warning in settings.warnings() {
-        warn!(%warning, "manifest of the Prometheus object");
-    }
-    Ok(Arc::new(settings))
+/// A manifest file and its current settings.
+pub(crate) struct Manifest {
+    pub(crate) path: PathBuf,
+    /// The content of the file, while it is valid.
+    valid_text: Option<String>,
+    offload: Offload,
+    parsed: watch::Sender<Parsed>,
 }
 
 impl Manifest {
-    /// Reads the manifest at `path`.
-    ///
-    /// # Errors
-    /// [`ManifestError`]
-    pub(crate) async fn read(path: PathBuf, offload: Offload) -> Result<Self, ManifestError> {
-        let file = path.clone();
-        let text = offload.run(move || config::read_text(&file)).await?;
-        let (settings, _) = watch::channel(settings(&text)?);
-        Ok(Self {
+    /// Returns the manifest at `path`, which is not read yet.
+    pub(crate) fn new(path: PathBuf, offload: Offload) -> Self {
+        Self {
             path,
-            text,
+            valid_text: None,
             offload,
-            settings,
-        })
-    }
-
-    /// Returns the current settings, and later ones as the file changes.
-    pub(crate) fn settings(&self) -> watch::Receiver<Arc<operator::Settings>> {
-        self.settings.subscribe()
-    }
-
-    /// Applies changes of the file forever. An invalid file is logged and changes nothing.
-    pub(crate) async fn watch(mut self) {
-        let mut reported_error = String::new();
-        loop {
-            tokio::time::sleep(POLL).await;
-            match self.reload().await {
-                Ok(()) => reported_error.clear(),
-                Err(error) => {
-                    let text = Chain(&error).to_string();
-                    if text != reported_error {
-                        let path = self.path.display();
-                        error!(%path, error = %text, "manifest rejected, keeping the last valid one");
-                        reported_error = text;
-                    }
-                }
-            }
+            parsed: watch::Sender::new(Err(String::new())),
         }
     }
 
-    async fn reload(&mut self) -> Result<(), ManifestError> {
+    /// Returns the current settings, and later ones as the file changes.
+    pub(crate) fn subscribe(&self) -> watch::Receiver<Parsed> {
+        self.parsed.subscribe()
+    }
+
+    /// Reads the file forever.
+    pub(crate) async fn watch(mut self) {
+        loop {
+            // `reload` reports the error.
+            let _: Result<_, _> = self.reload().await;
+            tokio::time::sleep(POLL).await;
+        }
+    }
+
+    /// Reads the file, and tells the subscribers if its settings or its error have changed.
+    ///
+    /// # Errors
+    /// [`ManifestError`], which is logged once.
+    pub(crate) async fn reload(&mut self) -> Result<(), ManifestError> {
+        let result = self.read().await;
+        if let Err(error) = &result {
+            self.valid_text = None;
+            let reason = Chain(error).to_string();
+            if self.parsed.borrow().as_ref().err() != Some(&reason) {
+                error!(path = %self.path.display(), error = %reason, "manifest rejected");
+                self.parsed.send_modify(|parsed| *parsed = Err(reason));
+            }
+        }
+        result
+    }
+
+    async fn read(&mut self) -> Result<(), ManifestError> {
         let file = self.path.clone();
         let text = (self.offload).run(move || config::read_text(&file)).await?;
-        if text != self.text {
-            let settings = settings(&text)?;
-            self.settings.send_replace(settings);
-            self.text = text;
-            info!(path = %self.path.display(), "manifest reloaded");
+        if self.valid_text.as_ref() != Some(&text) {
+            let settings = Arc::new(operator::Settings::parse(&text)?);
+            for warning in settings.warnings() {
+                warn!(%warning, "manifest of the Prometheus object");
+            }
+            self.parsed.send_modify(|parsed| *parsed = Ok(settings));
+            self.valid_text = Some(text);
+            info!(path = %self.path.display(), "manifest loaded");
         }
         Ok(())
     }
@@ -98,26 +98,32 @@ mod tests {
     const GOOD: &str = "apiVersion: monitoring.coreos.com/v1\nkind: Prometheus\nmetadata: {name: k8s, namespace: monitoring}\nspec: {serviceMonitorSelector: {}}\n";
 
     #[tokio::test(start_paused = true)]
-    async fn an_invalid_manifest_fails_the_start_and_is_ignored_later() {
+    async fn subscribers_learn_of_each_change_and_of_each_error_once() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("prometheus.yaml");
-        let read = async || Manifest::read(path.clone(), Offload::Inline).await;
-        assert!(matches!(read().await, Err(ManifestError::Read(_))));
-        fs::write(&path, "kind: Pod").unwrap();
-        assert!(matches!(read().await, Err(ManifestError::Invalid(_))));
-        fs::write(&path, GOOD).unwrap();
-        let mut manifest = read().await.unwrap();
-        let mut settings = manifest.settings();
-        fs::write(&path, "kind: Pod").unwrap();
-        assert!(manifest.reload().await.is_err());
-        assert!(!settings.has_changed().unwrap());
-        // The same content is not a change.
-        fs::write(&path, GOOD).unwrap();
-        manifest.reload().await.unwrap();
-        assert!(!settings.has_changed().unwrap());
+        let mut manifest = Manifest::new(path.clone(), Offload::Inline);
+        let mut parsed = manifest.subscribe();
+        assert!(matches!(
+            manifest.reload().await,
+            Err(ManifestError::Read(_))
+        ));
+        for (text, is_valid) in [
+            ("kind: Pod", false),
+            (GOOD, true),
+            ("[", false),
+            (GOOD, true),
+        ] {
+            fs::write(&path, text).unwrap();
+            for is_new in [true, false] {
+                assert_eq!(manifest.reload().await.is_ok(), is_valid);
+                assert_eq!(parsed.has_changed().unwrap(), is_new);
+                assert_eq!(parsed.borrow_and_update().is_ok(), is_valid);
+            }
+        }
         let watch = tokio::spawn(manifest.watch());
         fs::write(&path, GOOD.replace("k8s", "other")).unwrap();
-        settings.changed().await.unwrap();
+        parsed.changed().await.unwrap();
+        assert_eq!(parsed.borrow().as_ref().unwrap().name(), "other");
         watch.abort();
     }
 }

@@ -1,9 +1,9 @@
 //! Generation by a Raft group of one from the objects of a local API server.
 mod api;
+mod problems;
 
 use std::{fs, time::Duration};
 
-use operator::Settings;
 use prometheus_client::{encoding::text::encode, registry::Registry};
 use runtime::{Components, Tasks};
 use serde_json::{Value, json};
@@ -12,10 +12,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::api::{Api, object};
 use super::*;
-use crate::{
-    raft::{Leadership, Peer},
-    state::ConfigBundle,
-};
+use crate::raft::{Leadership, Peer};
 
 const MANIFEST: &str = "
 apiVersion: monitoring.coreos.com/v1
@@ -30,6 +27,11 @@ spec:
   ruleSelector: {}
   ruleNamespaceSelector: {}
 ";
+
+fn manifest(text: &str) -> watch::Receiver<Parsed> {
+    let parsed = Settings::parse(text).map(Arc::new);
+    watch::channel(parsed.map_err(|error| error.to_string())).1
+}
 
 /// A leader with a configuration, and its generator.
 struct Discoverer {
@@ -60,12 +62,11 @@ impl Discoverer {
         group.write(&Command::SetConfig(bundle)).await.unwrap();
         let mut registry = Registry::default();
         let metrics = Arc::new(Metrics::new(&mut registry));
-        let (_settings, settings) = watch::channel(Arc::new(Settings::parse(MANIFEST).unwrap()));
         let generator = Generator {
             group: group.clone(),
             components,
             metrics,
-            settings,
+            manifest: manifest(MANIFEST),
             language: promql::Options::default(),
             api: api.discovery(),
             intervals: Intervals {
@@ -145,9 +146,11 @@ async fn objects_are_committed_and_changes_followed() {
     let state = discoverer.group.state().borrow().clone();
     let files = state.config.as_ref().unwrap().generated.keys();
     let expected = [
+        "notices.txt",
         "rules/bakery-ovens-5e1d2f60-0002.yaml",
         "rules/shop-sales-5e1d2f60-0001.yaml",
         "scrape_configs.yaml",
+        "sources.json",
     ];
     assert!(files.eq(expected));
 
@@ -206,7 +209,7 @@ async fn the_objects_of_a_real_api_server_are_committed() {
     assert!(all.contains("serviceMonitor/monitoring/node-exporter/0"));
     let state = discoverer.group.state().borrow().clone();
     let files = &state.config.as_ref().unwrap().generated;
-    assert_eq!(files.len(), 1 + rules.len());
+    assert_eq!(files.len(), 2 + rules.len());
     running.abort();
 }
 
@@ -241,10 +244,8 @@ async fn the_next_leader_keeps_files_of_kinds_that_it_may_not_list() {
 
     // Kinds that the manifest no longer selects are removed, even if they cannot be listed.
     api.set_list_status("podmonitors", 403);
-    let manifest = MANIFEST.replace("  podMonitorSelector: {}\n", "");
-    let settings = Settings::parse(&manifest).unwrap();
     let mut generator = discoverer.generator.clone();
-    generator.settings = watch::channel(Arc::new(settings)).1;
+    generator.manifest = manifest(&MANIFEST.replace("  podMonitorSelector: {}\n", ""));
     let last = tokio::spawn(generator.run());
     let gone = |files: &BTreeMap<String, String>| !has(&["podMonitor/"])(files);
     let rest = discoverer.generated(gone).await;

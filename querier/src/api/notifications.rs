@@ -25,7 +25,7 @@ const SHUTTING_DOWN: &str = "Prometheus is shutting down and gracefully stopping
 const HEADER_IGNORED: &str = "Requests name a tenant in X-Scope-OrgID, which is ignored without --teams.file. All tenants share their series.";
 
 /// The active notices, each with the time at which it began.
-type Notices = BTreeMap<&'static str, Timestamp>;
+type Notices = BTreeMap<String, Timestamp>;
 
 /// The state of the notices.
 pub(crate) struct Notifications {
@@ -43,20 +43,23 @@ impl Notifications {
         max_subscribers: usize,
     ) -> Self {
         let (sender, active) = watch::channel(Notices::new());
-        let clock = Arc::clone(&engine.components.clock);
+        let engine = engine.clone();
         tasks.spawn_until_stopped("notifications", async move {
             loop {
                 tokio::time::sleep(CHECK_INTERVAL).await;
-                for (text, is_active) in [
-                    (RELOAD_FAILED, membership.has_reload_failed()),
-                    (HEADER_IGNORED, guard.header_ignored_at().is_some()),
-                ] {
-                    sender.send_if_modified(|all| match is_active {
-                        true if !all.contains_key(text) => all.insert(text, clock.now()).is_none(),
-                        true => false,
-                        false => all.remove(text).is_some(),
-                    });
-                }
+                let own = [
+                    membership.has_reload_failed().then_some(RELOAD_FAILED),
+                    guard.header_ignored_at().map(|_| HEADER_IGNORED),
+                ];
+                let configuration = engine.configuration();
+                let of_objects = configuration.notices.iter().map(String::as_str);
+                let texts = own.into_iter().flatten().chain(of_objects);
+                sender.send_if_modified(|all| {
+                    let now = engine.components.clock.now();
+                    let dated = |text: &str| (text.to_owned(), *all.get(text).unwrap_or(&now));
+                    let new: Notices = texts.map(dated).collect();
+                    std::mem::replace(all, new) != *all
+                });
             }
         });
         Self {
@@ -81,7 +84,7 @@ fn write(json: &mut Json, text: &str, date: Timestamp, is_active: bool) {
 
 pub(super) async fn active(State(api): State<Arc<Api>>) -> Reply {
     let all = api.notifications.active.borrow().clone();
-    Reply::of(|json| json.array(all, |json, (text, since)| write(json, text, since, true)))
+    Reply::of(|json| json.array(all, |json, (text, since)| write(json, &text, since, true)))
 }
 
 pub(super) async fn live(State(api): State<Arc<Api>>) -> Response {
@@ -92,22 +95,23 @@ pub(super) async fn live(State(api): State<Arc<Api>>) -> Response {
         (api.notifications.active.clone(), Notices::new()),
         async |(mut states, last)| {
             let all = states.wait_for(|all| *all != last).await.ok()?.clone();
-            let changed = [RELOAD_FAILED, HEADER_IGNORED].into_iter();
-            let changed = changed.filter(|text| all.get(text) != last.get(text));
-            let events = changed.map(|text| (text, all.get(text).copied(), all.contains_key(text)));
+            let ended = last.keys().filter(|text| !all.contains_key(*text));
+            let begun = all.keys().filter(|text| all.get(*text) != last.get(*text));
+            let events = (ended.chain(begun))
+                .map(|text| (text.clone(), all.get(text).copied(), all.contains_key(text)));
             Some((stream::iter(Vec::from_iter(events)), (states, all)))
         },
     );
     let events = changes
         .flatten()
-        .chain(stream::iter([(SHUTTING_DOWN, None, true)]))
+        .chain(stream::iter([(SHUTTING_DOWN.to_owned(), None, true)]))
         .map(move |(text, since, is_active)| {
             let (_, date) = (
                 &place,
                 since.unwrap_or_else(|| api.engine.components.clock.now()),
             );
             Ok::<_, Infallible>(
-                Event::default().data(Json::of(|json| write(json, text, date, is_active))),
+                Event::default().data(Json::of(|json| write(json, &text, date, is_active))),
             )
         });
     Sse::new(events)

@@ -101,7 +101,8 @@ fn valid_objects_become_jobs_and_rule_files() {
         alerting.yaml
         rules/bakery-ovens-5e1d2f60-0002.yaml
         rules/shop-sales-5e1d2f60-0001.yaml
-        scrape_configs.yaml"#]]
+        scrape_configs.yaml
+        sources.json"#]]
     .assert_eq(&files.collect::<Vec<_>>().join("\n"));
     let selected = Kind::ALL.map(|kind| generated.selected[&kind]);
     assert_eq!(selected, [5, 2, 3, 2, 3]);

@@ -249,6 +249,7 @@ groups:
           description: >-
             New and changed objects of this kind have no effect.
             {{ if eq $labels.reason "forbidden" }}Allow the discoverers' service account to list and watch the kind {{ $labels.kind }}.
+            {{- else if eq $labels.reason "failed" }}No other custom resource is updated either. The log of the leading discoverer names the Secret or ConfigMap that the API server fails to return.
             {{- else }}Install the CustomResourceDefinition of {{ $labels.kind }}, or remove its selector from the Prometheus manifest.{{ end }}
           runbook_url: "{{ $externalURL }}/runbooks/pleiadescustomresourcesunreadable"
       - alert: PleiadesCustomResourcesSkipped

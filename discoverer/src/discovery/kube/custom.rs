@@ -15,7 +15,7 @@ use kube::{
     api::{ApiResource, DynamicObject},
     runtime::watcher::{self, Event},
 };
-use operator::{Kind, Objects};
+use operator::{Kind, Objects, Settings};
 use parking_lot::Mutex;
 use runtime::Components;
 use serde::de::DeserializeOwned;
@@ -29,6 +29,8 @@ use super::{
     watch::{FailureLog, events, is_expired, refusal_code},
 };
 
+const NAMESPACE: &str = "Namespace";
+
 /// The custom resources of a cluster.
 pub(crate) struct Cluster {
     pub(super) client: Client,
@@ -36,18 +38,13 @@ pub(crate) struct Cluster {
     changed: Notify,
 }
 
-/// The progress of the watch of a kind.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) enum KindState {
-    /// The API server has not responded yet.
-    #[default]
-    Unknown,
-    /// All objects are known.
-    Listed,
-    /// The kind is not installed.
-    Absent,
-    /// Access is denied.
-    Denied,
+/// Why the API server refuses to list a kind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Refusal {
+    /// Its custom resource definition is missing.
+    NotInstalled,
+    /// The service account lacks the permission.
+    Forbidden,
 }
 
 #[derive(Default)]
@@ -59,8 +56,10 @@ struct Tables {
 /// The objects of one kind.
 #[derive(Default)]
 struct Table<T> {
-    state: KindState,
-    objects: BTreeMap<Key, T>,
+    /// `None` before the first list.
+    objects: Option<BTreeMap<Key, T>>,
+    /// The answer to the last list, if it was refused.
+    refusal: Option<Refusal>,
 }
 
 impl Cluster {
@@ -85,7 +84,7 @@ impl Cluster {
         let namespaces = Api::<Namespace>::all(self.client.clone());
         let labels = |namespace: Namespace| namespace.metadata.labels.unwrap_or_default();
         let mut all: Vec<BoxFuture<'_, ()>> = vec![
-            self.watch_table(namespaces, "Namespace".to_owned(), labels, |tables| {
+            self.watch_table(namespaces, NAMESPACE.to_owned(), labels, |tables| {
                 &mut tables.namespaces
             })
             .boxed(),
@@ -105,36 +104,45 @@ impl Cluster {
         self.changed.notified().await;
     }
 
-    /// Returns all objects and the kinds that may not be read. `None` before the first list of every other kind.
+    /// Returns all objects, and the kinds whose objects are unknown because they may not be listed. `None` before the first
+    /// answer for every kind.
     pub(crate) fn objects(&self) -> Option<(Objects, Vec<Kind>)> {
         let tables = self.tables.lock();
-        let mut kinds = tables.kinds.values();
+        let (mut objects, mut unknown) = (Objects::default(), Vec::new());
         // Namespace selectors cannot be evaluated without namespaces.
-        if tables.namespaces.state != KindState::Listed
-            || kinds.any(|table| table.state == KindState::Unknown)
-        {
-            return None;
+        for ((_, name), labels) in tables.namespaces.objects.as_ref()? {
+            objects.namespaces.insert(name.clone(), labels.clone());
         }
-        let denied = tables.kinds.iter();
-        let denied = denied.filter(|(_, table)| table.state == KindState::Denied);
-        let unreadable = denied.map(|(kind, _)| *kind).collect();
-        let kinds = tables.kinds.iter();
-        let objects = kinds.map(|(kind, table)| (*kind, table.objects.values().cloned().collect()));
-        let namespaces = tables.namespaces.objects.iter();
-        let objects = Objects {
-            objects: objects.collect(),
-            namespaces: namespaces
-                .map(|((_, name), labels)| (name.clone(), labels.clone()))
-                .collect(),
-        };
-        Some((objects, unreadable))
+        for (kind, table) in &tables.kinds {
+            if let Some(listed) = &table.objects {
+                let listed = listed.values().cloned().collect();
+                objects.objects.insert(*kind, listed);
+            } else if table.refusal? == Refusal::Forbidden {
+                unknown.push(*kind);
+            }
+        }
+        Some((objects, unknown))
     }
 
-    /// Returns the progress of each kind.
-    pub(crate) fn kind_states(&self) -> Vec<(Kind, KindState)> {
+    /// Returns for each kind whether its objects are known and up to date.
+    pub(crate) fn watched(&self) -> Vec<(Kind, bool)> {
+        let tables = self.tables.lock();
+        let is_watched = |table: &Table<Value>| table.objects.is_some() && table.refusal.is_none();
+        let kinds = tables.kinds.iter();
+        kinds
+            .map(|(kind, table)| (*kind, is_watched(table)))
+            .collect()
+    }
+
+    /// Returns the names of the kinds that the API server refuses to list, of those that `settings` need.
+    pub(crate) fn refusals(&self, settings: &Settings) -> Vec<(&'static str, Refusal)> {
         let tables = self.tables.lock();
         let kinds = tables.kinds.iter();
-        kinds.map(|(kind, table)| (*kind, table.state)).collect()
+        let kinds = kinds.filter(|(kind, _)| settings.selects(**kind));
+        let kinds = kinds.map(|(kind, table)| (kind.name(), table.refusal));
+        let all = kinds.chain([(NAMESPACE, tables.namespaces.refusal)]);
+        all.filter_map(|(kind, refusal)| Some((kind, refusal?)))
+            .collect()
     }
 
     /// Keeps one table up to date with the API server.
@@ -160,22 +168,23 @@ impl Cluster {
                     listed.insert(key(object.meta()), value(object));
                 }
                 Ok(Event::InitDone) => {
-                    if matches!(table.state, KindState::Absent | KindState::Denied) {
+                    if table.refusal.take().is_some() {
                         info!(%kind, "kubernetes objects are readable again");
                     }
-                    table.state = KindState::Listed;
-                    table.objects = std::mem::take(&mut listed);
+                    table.objects = Some(std::mem::take(&mut listed));
                     self.changed.notify_one();
                 }
                 Ok(Event::Apply(object)) => {
-                    table.objects.insert(key(object.meta()), value(object));
+                    let objects = table.objects.get_or_insert_default();
+                    objects.insert(key(object.meta()), value(object));
                     self.changed.notify_one();
                 }
                 Ok(Event::Delete(object)) => {
-                    table.objects.remove(&key(object.meta()));
+                    let objects = table.objects.get_or_insert_default();
+                    objects.remove(&key(object.meta()));
                     self.changed.notify_one();
                 }
-                Err(failed) => self.failed(&kind, &mut table.state, &mut failures, &failed),
+                Err(failed) => self.failed(&kind, &mut table.refusal, &mut failures, &failed),
             }
         }
     }
@@ -184,32 +193,34 @@ impl Cluster {
     fn failed(
         &self,
         kind: &str,
-        state: &mut KindState,
+        refusal: &mut Option<Refusal>,
         failures: &mut FailureLog,
         failed: &watcher::Error,
     ) {
-        let new_state = match refusal_code(failed).filter(|_| *state != KindState::Listed) {
-            Some(404) => Some(KindState::Absent),
-            Some(403) => Some(KindState::Denied),
+        let new = match refusal_code(failed) {
+            Some(404) => Some(Refusal::NotInstalled),
+            Some(403) => Some(Refusal::Forbidden),
             _ => None,
         };
         if is_expired(failed) {
             info!(%kind, "kubernetes watch expired, listing again");
         } else if let Some(error) = failures.report(failed) {
-            match new_state {
-                Some(KindState::Absent) => info!(%kind, "kubernetes resource is not installed"),
-                Some(_) => warn!(%kind, error, "access to kubernetes objects denied"),
+            match new {
+                Some(Refusal::NotInstalled) => info!(%kind, "kubernetes resource is not installed"),
+                Some(Refusal::Forbidden) => {
+                    warn!(%kind, error, "access to kubernetes objects denied")
+                }
                 None => warn!(%kind, error, "kubernetes watch failed"),
             }
         }
-        if let Some(new_state) = new_state.filter(|new_state| state != new_state) {
-            *state = new_state;
+        if new.is_some() && new != *refusal {
+            *refusal = new;
             self.changed.notify_one();
         }
     }
 }
 
-fn resource(kind: Kind) -> ApiResource {
+pub(super) fn resource(kind: Kind) -> ApiResource {
     ApiResource {
         group: Kind::GROUP.to_owned(),
         version: kind.version().to_owned(),

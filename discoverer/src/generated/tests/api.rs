@@ -11,7 +11,7 @@ use axum::{
     extract::{Path, Query, State},
     http::{StatusCode, header::CONTENT_TYPE},
     response::{IntoResponse as _, Response},
-    routing::get,
+    routing::{get, post},
 };
 use base64::{Engine as _, prelude::BASE64_STANDARD};
 use config::KubernetesDiscovery;
@@ -32,6 +32,8 @@ struct Cluster {
     list_status: HashMap<String, u16>,
     /// The number of list requests by resource.
     n_lists: HashMap<String, usize>,
+    /// The objects of the kind Event that clients have created.
+    created: Vec<Value>,
 }
 
 type Shared = Arc<watch::Sender<Cluster>>;
@@ -57,6 +59,10 @@ impl Api {
                 get(custom),
             )
             .route("/api/v1/namespaces/{namespace}/{resource}/{name}", get(one))
+            .route(
+                "/apis/events.k8s.io/v1/namespaces/{namespace}/events",
+                post(create_event),
+            )
             .with_state(Arc::clone(&cluster));
         let address = serve(router).await;
         Self { cluster, address }
@@ -129,6 +135,17 @@ impl Api {
         self.cluster.send_modify(|cluster| {
             cluster.list_status.insert(resource.to_owned(), status);
         });
+    }
+
+    /// Waits until `n_events` objects of the kind Event have been created, and returns all.
+    pub(super) async fn created_events(&self, n_events: usize) -> Vec<Value> {
+        let mut cluster = self.cluster.subscribe();
+        let enough = cluster.wait_for(|cluster| cluster.created.len() >= n_events);
+        enough.await.unwrap().created.clone()
+    }
+
+    pub(super) fn n_lists(&self, resource: &str) -> usize {
+        self.cluster.borrow().n_lists[resource]
     }
 
     /// Waits until `resource` has been listed `n_times`.
@@ -205,6 +222,12 @@ async fn resource(
         "apiVersion": "v1", "kind": "List", "metadata": {"resourceVersion": version}, "items": items,
     });
     (json, list.to_string()).into_response()
+}
+
+async fn create_event(State(cluster): State<Shared>, body: String) -> Response {
+    let event = serde_json::from_str(&body).unwrap();
+    cluster.send_modify(|cluster| cluster.created.push(event));
+    ([(CONTENT_TYPE, "application/json")], body).into_response()
 }
 
 /// Reads one object of a namespace.
