@@ -22,6 +22,7 @@ mod bundle;
 mod chunk;
 mod configuration;
 mod discovery;
+mod full_disk;
 mod generated;
 mod leader;
 pub mod lease;
@@ -102,6 +103,9 @@ pub enum Error {
     /// The Raft group could not be started.
     #[error(transparent)]
     Group(#[from] GroupError),
+    /// The discoverer must be started again, with its store opened anew.
+    #[error("the disk has room again")]
+    Restart,
     /// A task failed.
     #[error(transparent)]
     Task(#[from] TaskError),
@@ -125,6 +129,11 @@ pub fn run(
             return Err(Error::NoAddress(settings.member.identity.id));
         }
         let listeners = settings.member.listen(&components).await?;
+        if full_disk::is_full(&store, &components).await {
+            // Members then ask the next discoverer at once.
+            drop(listeners.grpc);
+            return full_disk::wait_for_room(store, components, listeners.http, shutdown).await;
+        }
         let config_source = ConfigSource {
             loader: Arc::default(),
             path: settings.config_file.clone(),

@@ -15,7 +15,7 @@ pub(crate) async fn discoverer(args: discoverer::Args, memory: MemoryArgs) -> an
     let data = DataDir::new("--data-dir", &args.data_dir);
     let store = data.open(Kind::Discoverer)?;
     let result = discoverer::run(args.into(), components, store, until_signal()).await;
-    Ok(result?)
+    result.map_err(|error| restart_if_needed(error.into()))
 }
 
 /// Runs an ingester until SIGTERM. If it was removed by scaling down, it first leaves the cluster.
@@ -40,12 +40,17 @@ pub(crate) async fn ingester(args: ingester::Args, memory: MemoryArgs) -> anyhow
 
 /// Replaces this process by a new one with the same command line if `error` asks for that. Otherwise returns the error.
 pub(crate) fn restart_if_needed(error: anyhow::Error) -> anyhow::Error {
-    let (Some(ingester::Error::Restart(reason)), Ok(binary)) =
-        (error.downcast_ref(), env::current_exe())
-    else {
+    let is_asked = matches!(
+        error.downcast_ref::<ingester::Error>(),
+        Some(ingester::Error::Restart(_))
+    ) || matches!(
+        error.downcast_ref::<discoverer::Error>(),
+        Some(discoverer::Error::Restart)
+    );
+    let (true, Ok(binary)) = (is_asked, env::current_exe()) else {
         return error;
     };
-    tracing::warn!(reason, "starting again");
+    tracing::warn!(reason = error.to_string(), "starting again");
     let failure = Command::new(binary).args(env::args_os().skip(1)).exec();
     error.context(format!("start again: {failure}"))
 }

@@ -2,11 +2,12 @@
 use std::{
     fs::{self, File},
     io::Write as _,
-    path::Path,
+    os::unix::fs::symlink,
+    path::{Path, PathBuf},
 };
 
 use anyhow::ensure;
-use harness::{ServerCommand, TIMEOUT, Wait, command, equal, until};
+use harness::{Cluster, Member, Process, ServerCommand, TIMEOUT, Wait, command, equal, run, until};
 use http::Method;
 use rustix::process::Signal;
 use tokio::process::Command;
@@ -85,4 +86,96 @@ async fn a_server_with_a_full_disk_answers_queries_and_recovers_when_space_is_fr
     })
     .await;
     process.stop().await.unwrap();
+}
+
+/// A small disk that outlives the processes on it.
+struct SmallDisk {
+    /// Keeps the mount namespace.
+    holder: Process,
+    folder: PathBuf,
+}
+
+impl SmallDisk {
+    async fn mount(dir: &Path) -> Self {
+        let folder = dir.join("disk");
+        fs::create_dir(&folder).unwrap();
+        let script = format!("{MOUNT} && echo mounted && exec sleep 3600");
+        let mut shell = with_small_disk(&folder, &script);
+        let mut holder = Process::start(&mut shell, &dir.join("disk.log")).unwrap();
+        holder.wait_for_line("mounted").await.unwrap();
+        Self { holder, folder }
+    }
+
+    /// Returns the path under which processes outside of the namespace reach `name`.
+    fn path(&self, name: &str) -> PathBuf {
+        let (pid, folder) = (self.holder.pid(), self.folder.display());
+        PathBuf::from(format!("/proc/{pid}/root{folder}/{name}"))
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn members_that_start_on_a_full_disk_stay_up_and_resume_when_space_is_freed() {
+    let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
+    let disk = SmallDisk::mount(dir.path()).await;
+    fs::write(dir.path().join("prometheus.yml"), pages.config(4, "1s")).unwrap();
+    let flags = [
+        "--discoverers=3",
+        "--ingesters=1",
+        "--replication-factor=1",
+        "--rulers=0",
+    ];
+    let cluster = Cluster::start(command(binary()), dir.path(), &flags)
+        .await
+        .unwrap();
+    let api = cluster.api();
+    let count = "count(up{job=\"pages\"} == 1)";
+    until("all targets are up", async || {
+        equal(api.value(count).await?, 4.0)
+    })
+    .await;
+    let (before, ids) = (now(), ["ingester-0", "discoverer-2"]);
+    for id in ids {
+        cluster.local(&["stop", id]).await.unwrap();
+        let (data, moved) = (cluster.data(id), disk.path(id));
+        run(command("mv").arg(&data).arg(&moved)).await.unwrap();
+        symlink(moved, data).unwrap();
+    }
+    fill(&disk.path("filler"));
+
+    for id in ids {
+        cluster.local(&["start", id]).await.unwrap();
+        until("it says what to do", async || {
+            let log = fs::read_to_string(cluster.log(id))?;
+            equal(log.contains("enlarge the volume"), true)
+        })
+        .await;
+    }
+    let members = ids.map(|id| cluster.member(id).unwrap());
+    let [ingester, discoverer] = members.each_ref().map(Member::api);
+    until("the only copy is read", async || {
+        equal(api.find_value(count, before).await?, Some(4.0))
+    })
+    .await;
+    let is_full = async || ingester.metric("pleiades_ingester_disk_full").await;
+    assert_eq!(is_full().await.unwrap(), 1);
+    for member in [&ingester, &discoverer] {
+        assert_eq!(member.send(Method::GET, "/-/healthy").await.unwrap().0, 200);
+    }
+    let is_ready = async || anyhow::Ok(discoverer.send(Method::GET, "/-/ready").await?.0 == 200);
+    assert!(!is_ready().await.unwrap());
+
+    fs::remove_file(disk.path("filler")).unwrap();
+    let freed = now();
+    until("both have resumed", async || {
+        let newest = api.value("min(timestamp(up{job=\"pages\"}))").await?;
+        ensure!(newest > freed, "{newest} is before {freed}");
+        equal((is_full().await?, is_ready().await?), (0, true))
+    })
+    .await;
+    // A warning would show that the disk has counted as lost.
+    let stored = api.query(count, Some(before)).await.unwrap();
+    assert_eq!(stored[0].samples[0].1, "4");
+    let pids = ids.map(|id| cluster.member(id).unwrap().pid);
+    assert_eq!(pids, members.map(|member| member.pid));
+    cluster.stop().await.unwrap();
 }
