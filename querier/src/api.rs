@@ -130,6 +130,7 @@ pub(crate) fn router(api: Arc<Api>, probes: Router) -> Router {
         .route(otlp::GRPC_PATH, routes::otlp_grpc())
         .route("/-/reload", get(lifecycle::wrong_method))
         .route("/-/quit", get(lifecycle::wrong_method))
+        .route("/runbooks/{name}", get(crate::runbooks::runbook))
         .merge(crate::page::router())
         .fallback(async || (StatusCode::NOT_FOUND, "404 page not found\n"))
         .with_state(api)

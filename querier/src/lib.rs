@@ -26,6 +26,7 @@ mod query;
 mod read;
 mod read_counts;
 mod ready;
+mod runbooks;
 mod settings;
 #[cfg(test)]
 mod testing;

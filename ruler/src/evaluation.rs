@@ -163,7 +163,7 @@ impl Evaluator {
         self.notifier.notify(alerts.collect());
     }
 
-    fn external_url(&self) -> String {
+    pub(crate) fn external_url(&self) -> String {
         match self.external_url.as_str() {
             "" => querier_url(&self.cluster.borrow().members),
             url => url.to_owned(),

@@ -171,7 +171,9 @@ impl Scheduler {
             .filter(|rule| rule.progress.waiting.is_some());
         evaluator.metrics.waiting_rules.set(waiting.count() as i64);
         evaluator.notify(
-            alert.update(&rules, evaluator.now()).as_slice(),
+            alert
+                .update(&rules, evaluator.now(), &evaluator.external_url())
+                .as_slice(),
             WAITING_QUERY,
         );
     }

@@ -13,8 +13,13 @@ const PATIENCE: Millis = Millis::from_seconds(120);
 pub struct WaitingAlert(Option<Alert>);
 
 impl WaitingAlert {
-    /// Returns the notification that is due at `now`, if any.
-    pub fn update(&mut self, rules: &RuleSet, now: Timestamp) -> Option<Notification> {
+    /// Returns the notification that is due at `now`, if any. Its runbook is below `external_url`.
+    pub fn update(
+        &mut self,
+        rules: &RuleSet,
+        now: Timestamp,
+        external_url: &str,
+    ) -> Option<Notification> {
         let groups = rules.groups.values();
         let rules = groups.flat_map(|group| group.group.rules.iter().zip(&group.rules));
         let waiting = rules.filter_map(|(rule, state)| {
@@ -40,8 +45,12 @@ impl WaitingAlert {
         };
         let summary = format!("{rules} for missing data. Such alerts neither start nor end");
         let description = format!("{name} is {error}");
-        alert.annotations =
-            Labels::from_pairs([("summary", summary), ("description", description)]);
+        let runbook = format!("{external_url}/runbooks/{}", NAME.to_lowercase());
+        alert.annotations = Labels::from_pairs([
+            ("summary", summary),
+            ("description", description),
+            ("runbook_url", runbook),
+        ]);
         alert.notify(now, None)
     }
 }
