@@ -144,9 +144,13 @@ pub(super) async fn pools(State(api): State<Arc<Api>>) -> Answered {
         active, dropped, ..
     } = discovered(&api).await.map_err(ApiError::unavailable)?;
     let jobs = active.into_iter().map(|target| target.job);
-    let jobs: BTreeSet<String> = jobs
+    let mut jobs: BTreeSet<String> = jobs
         .chain(dropped.into_iter().map(|(job, _)| job))
         .collect();
+    // As in Prometheus, a job without targets is listed, too. Only its targets could say which team it belongs to.
+    if api.engine.visible().is_all() {
+        jobs.extend(api.engine.configuration().relabeling.keys().cloned());
+    }
     Ok(Reply::object(|fields| {
         fields.key("scrapePools").strings(jobs)
     }))
