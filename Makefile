@@ -115,6 +115,8 @@ conformance:
 	    exit 2; \
 	fi
 	@scripts/setup $(TEST_PACKAGES)
+	@scripts/kubectl
+	@scripts/kubernetes
 	@$(MAKE) --no-print-directory build
 	@PLEIADES_CORPUS="$(abspath $(CORPUS))" TESTED_BINARIES="$(BINARIES)" scripts/test conformance $(addprefix --skip ,$(SKIP))
 

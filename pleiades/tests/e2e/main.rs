@@ -18,6 +18,7 @@ mod healing;
 mod import;
 mod interchange;
 mod killed;
+mod kube_prometheus;
 mod neighbors;
 mod pushdown;
 mod quick_start;

@@ -1,4 +1,5 @@
 //! What the tests share beyond `harness`: the binary under test, targets to scrape, and checks of data directories.
+mod kubernetes;
 mod native;
 mod pages;
 mod programs;
@@ -8,6 +9,7 @@ mod stored;
 use std::time::{SystemTime, UNIX_EPOCH};
 
 pub(crate) use self::{
+    kubernetes::{ApiServer, RSA_KEY},
     pages::{Pages, known_value},
     programs::{
         assert_prints, binary, output, pleiades, printed, prometheus, prometheus_on, start_all,

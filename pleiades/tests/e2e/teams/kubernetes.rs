@@ -1,72 +1,19 @@
 //! Tokens and permissions of a real API server.
-use std::{fs, path::Path, time::Duration};
+use std::{fs, time::Duration};
 
 use base64::{Engine as _, prelude::BASE64_URL_SAFE_NO_PAD as BASE64};
-use harness::{Process, Wait, command, equal, free_address, run, until};
+use harness::{Wait, equal, until};
 use serde_json::Value;
 
-use super::{
-    as_team, login,
-    oidc::{Key, RSA_KEY},
-    push, seen, start, with_token,
-};
-use crate::support::now;
-
-/// Starts etcd and the API server in `dir`, and returns the URL of the latter. Its administrator has the token `admin`.
-fn start_api_server(dir: &Path) -> ([Process; 2], String) {
-    let [etcd, peer, server] = [(); 3].map(|()| free_address());
-    fs::write(
-        dir.join("tokens.csv"),
-        "admin,admin,1,system:masters\nann,ann,2,developers\n",
-    )
-    .unwrap();
-    let (ip, port) = (server.ip(), server.port());
-    let commands = [
-        format!(
-            "etcd --listen-client-urls=http://{etcd} --advertise-client-urls=http://{etcd} --listen-peer-urls=http://{peer} --unsafe-no-fsync"
-        ),
-        format!(
-            "kube-apiserver --etcd-servers=http://{etcd} --bind-address={ip} --advertise-address={ip} --secure-port={port} \
-             --endpoint-reconciler-type=none --cert-dir=. --token-auth-file=tokens.csv --authorization-mode=RBAC \
-             --service-cluster-ip-range=10.96.0.0/16 --service-account-issuer=https://{server} \
-             --service-account-key-file=accounts.key --service-account-signing-key-file=accounts.key"
-        ),
-    ];
-    fs::copy(RSA_KEY, dir.join("accounts.key")).unwrap();
-    let processes = commands.map(|line| {
-        let (name, args) = line.split_once(' ').unwrap();
-        let mut command = command(testdata::program(name));
-        command.current_dir(dir).args(args.split_whitespace());
-        Process::start(&mut command, &dir.join(name).with_extension("log")).unwrap()
-    });
-    (processes, format!("https://{server}"))
-}
+use super::{as_team, login, oidc::Key, push, seen, start, with_token};
+use crate::support::{ApiServer, now};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_role_binding_grants_a_namespace_and_its_removal_ends_that_within_a_minute() {
     let dir = tempfile::tempdir().unwrap();
-    let (processes, url) = start_api_server(dir.path());
-    let kubectl = async |args: &str| {
-        let mut kubectl = command(testdata::program("kubectl"));
-        let flags = [
-            "--token=admin",
-            "--cache-dir=cache",
-            "--certificate-authority=apiserver.crt",
-            "--kubeconfig=/dev/null",
-        ];
-        kubectl
-            .current_dir(dir.path())
-            .args(flags)
-            .args(["--server", &url]);
-        run(kubectl.args(args.split(' '))).await
-    };
-    let ready = Wait::default().every(Duration::from_secs(1));
-    ready
-        .until("the API server is ready", async || {
-            kubectl("get --raw=/readyz").await
-        })
-        .await
-        .unwrap();
+    let server = ApiServer::start(dir.path()).await;
+    let url = format!("https://{}", server.address);
+    let kubectl = async |args: &str| server.kubectl(args).await;
     let shipped = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/../deploy/components/teams/rbac.yaml"
@@ -170,7 +117,7 @@ async fn a_role_binding_grants_a_namespace_and_its_removal_ends_that_within_a_mi
         .unwrap();
 
     assert_eq!(seen(&grafana, "namespace").await, "bank shop web");
-    drop(processes);
+    drop(server);
     until("the API server is down", async || {
         let unknown = with_token(&api, &now().to_string());
         equal(&seen(&unknown, "namespace").await[..3], "503")

@@ -16,12 +16,7 @@ use rustls::pki_types::{PrivateKeyDer, pem::PemObject as _};
 use serde_json::{Value, json};
 
 use super::{login, seen, start, with_token};
-use crate::support::now;
-
-pub(super) const RSA_KEY: &str = concat!(
-    env!("CARGO_MANIFEST_DIR"),
-    "/../crates/fetch/testdata/rsa.pem"
-);
+use crate::support::{RSA_KEY, now};
 
 pub(super) enum Key {
     Rsa(rsa::KeyPair),
