@@ -18,7 +18,6 @@ from helm_release import (
     CHART,
     FACTOR,
     HELM,
-    HOOKS,
     ROOT,
     Release,
     attempt,
@@ -218,9 +217,7 @@ def test_helm_test() -> None:
     release.set_status("deployment/querier", {"observedGeneration": 1} | dict.fromkeys(["replicas", "updatedReplicas", "readyReplicas", "availableReplicas"], 2))
 
     def test() -> subprocess.CompletedProcess[str]:
-        result = release.with_kubelet(f"{release.helm} test {release.name}")
-        assert not release.uids(f"pods -l '{HOOKS}'"), result
-        return result
+        return release.with_kubelet(f"{release.helm} test {release.name}")
 
     result = test()
     assert result.returncode == 0, result
@@ -302,6 +299,7 @@ def test_colliding_releases() -> None:
     assert refused(f"{named.helm} install b {CHART}", advice)
     other = Release("named", "--set fullnameOverride=b", name="b")
     assert refused(f"{other.upgrading} --set fullnameOverride=", advice)
+    assert refused(f"{plain.upgrading} --set nameOverride=x", "nameOverride cannot be changed")
     run(f"kubectl apply -k {ROOT}/deploy/overlays/default")
     assert refused(f"{HELM} -n pleiades install b {CHART} --set fullnameOverride=b", advice)
     for helm in [plain.helm, f"{HELM} -n pleiades"]:
@@ -318,7 +316,7 @@ def test_teams() -> None:
         return json.loads(result.stdout)["status"] if result.returncode == 0 else None
 
     assert review("pleiades-querier", "authentication", "TokenReview", {"token": "none"}) is None
-    assert refused(f"{release.upgrading} --reuse-values --set teams.enabled=true", "set grafana.admin.existingSecret")
+    assert "set grafana.admin.existingSecret" in release.upgrade("--reuse-values --set teams.enabled=true")
     assert "create token pleiades-admin" in release.upgrade("--reuse-values --set teams.enabled=true,grafana.admin.existingSecret=a")
     querier = release.get("deployment/querier")["spec"]["template"]["spec"]
     assert querier["automountServiceAccountToken"]

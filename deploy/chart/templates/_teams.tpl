@@ -60,14 +60,3 @@
   {{- end }}
 {{- end }}
 {{- end }}
-
-{{/* Refuses the installation or upgrade that would lock Grafana out. A release that already runs like that, or is only rendered, keeps working. */}}
-{{- define "pleiades.grafana.refuseLockOut" }}
-{{- with $advice := include "pleiades.grafana.lockOut" . }}
-  {{- $namespace := $.Release.Namespace }}
-  {{- $querier := lookup "apps/v1" "Deployment" $namespace (print $.Prefix "querier") }}
-  {{- $wasEnforced := and (lookup "v1" "ConfigMap" $namespace (print $.Fullname "-teams")) (not (toJson $querier.spec | contains "--teams.dry-run")) }}
-  {{- $hadGrafana := lookup "apps/v1" "Deployment" $namespace (print $.Prefix "grafana") }}
-  {{- if and (lookup "v1" "Namespace" "" "default") (not (and $wasEnforced $hadGrafana)) }}{{ fail $advice }}{{ end }}
-{{- end }}
-{{- end }}

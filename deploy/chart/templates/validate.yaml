@@ -17,7 +17,13 @@
   {{- fail (printf "retention is %s, but needs a whole number with one of the units y, w, d, h, m and s, such as 30d" (toJson $values.retention)) }}
 {{- end }}
 {{- /* A release that already runs beside the other one must still be able to upgrade. */}}
-{{- if not (lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Prefix "ruler")) }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Prefix "ruler") }}
+  {{- /* Kubernetes would refuse the new selector of the StatefulSets, but not that of the Services. */}}
+  {{- $installed := get .spec.selector.matchLabels "app.kubernetes.io/name" }}
+  {{- if ne $installed ($values.nameOverride | default "pleiades") }}
+    {{- fail (printf "nameOverride cannot be changed in an installed release, since the Services would lose their pods: set it to %s" $installed) }}
+  {{- end }}
+{{- else }}
   {{- with include "pleiades.neighbor" . }}
     {{- fail (printf "the namespace %s has another Pleiades, with the StatefulSet %s, and the Services of one would select the pods of the other: install this release in another namespace. Releases can share a namespace only if each was installed with a fullnameOverride" $.Release.Namespace .) }}
   {{- end }}

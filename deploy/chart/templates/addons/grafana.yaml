@@ -5,7 +5,6 @@
 {{- if and $claim (gt (int .Values.grafana.replicas) 1) }}
   {{- fail "several Grafanas cannot share the database in grafana.persistence: set grafana.replicas=1" }}
 {{- end }}
-{{- include "pleiades.grafana.refuseLockOut" . }}
 apiVersion: v1
 kind: ConfigMap
 {{ include "pleiades.metadata" (list . (include "pleiades.grafana.configMap" .)) }}
