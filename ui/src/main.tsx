@@ -15,7 +15,6 @@ import { Gate, Login, NoTeam } from "./frame/Login";
 import { Alerts } from "./pages/alerts/Alerts";
 import { Overview } from "./pages/overview/Overview";
 import { Licenses } from "./pages/status/Licenses";
-import { Status } from "./pages/status/Status";
 import { Targets } from "./pages/targets/Targets";
 import { Answer, Note, Skeleton } from "./parts/basics";
 import "./style/main.css";
@@ -29,7 +28,7 @@ const CONTENT: Record<Page, () => preact.JSX.Element> = {
   cardinality: onDemand(async () => (await import("./pages/cardinality/Cardinality")).Cardinality),
   queries: onDemand(async () => (await import("./pages/queries/Queries")).Queries),
   cluster: onDemand(async () => (await import("./pages/cluster/Cluster")).Cluster),
-  status: Status,
+  status: onDemand(async () => (await import("./pages/status/Status")).Status),
   licenses: Licenses,
 };
 
