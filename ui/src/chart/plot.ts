@@ -5,6 +5,7 @@ import { move, show, view, zoomBack, type Range } from "../core/range";
 import { color } from "../core/theme";
 import { axisFormat, increments, timeAxis, zoned } from "./axis";
 import type { Line } from "./lines";
+import { valueRange } from "./scale";
 
 export interface PlotInput {
   times: number[];
@@ -87,19 +88,6 @@ export function dataOf({ times, lines, stacked, log }: PlotInput): uPlot.Aligned
     return isGap[i] || (log && sum <= 0) ? null : sum;
   };
   return [times, ...lines.map(({ values }) => values.map(stack))];
-}
-
-/** Positive values start at zero, unless they hardly change. */
-function valueRange(low: number | null, high: number | null, { log, unit, stacked, limit }: PlotInput): [number, number] {
-  if (low === null || high === null) return log ? [0.1, 10] : [0, 1];
-  if (log) return uPlot.rangeLog(low, high, 10, false) as [number, number];
-  const most = Math.max(high, limit?.value ?? high);
-  const least = Math.min(low, limit?.value ?? low);
-  const isFromZero = least >= 0 && (stacked || unit !== "" || least < most * 0.7);
-  if (isFromZero) return [0, most === 0 ? 1 : most * 1.06];
-  if (most - least < 1e-6 * Math.abs(most)) return [least - Math.abs(least) * 0.1 - (least === 0 ? 1 : 0), most + Math.abs(most) * 0.1 + (most === 0 ? 1 : 0)];
-  const margin = (most - least) * 0.08;
-  return [least - margin, most + margin];
 }
 
 /** Returns the points that no line reaches, which would be invisible. */

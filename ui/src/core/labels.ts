@@ -11,6 +11,13 @@ export function seriesText(labels: Labels): string {
   return pairs.length === 0 && name ? name : `${name}{${pairs.join(", ")}}`;
 }
 
+/** Says what the series of a result have in common, in words that cannot be read as their state. */
+export function commonText({ [NAME]: name, ...labels }: Labels): string {
+  const n = Object.keys(labels).length;
+  const parts = [name && `the metric name ${name}`, n > 0 && `the ${n === 1 ? "label" : "labels"} ${seriesText(labels)}`].filter(Boolean);
+  return parts.length > 0 ? `These series share ${parts.join(" and ")}.` : "";
+}
+
 /** Writes a string of PromQL. */
 export function quote(text: string): string {
   return JSON.stringify(text);

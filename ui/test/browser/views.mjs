@@ -9,7 +9,7 @@ const DURATIONS = 'sum by (le) (rate(http_request_duration_seconds_bucket{job="c
 export const VIEWS = {
   overview: ["/", "yesterday in grey"],
   query: [`${queryPath(ERRORS, DURATIONS)}&g1.tab=heatmap`, "Yesterday"],
-  table: ["/graph?g0.expr=container_memory_working_set_bytes&g0.tab=1", "All are"],
+  table: ["/graph?g0.expr=container_memory_working_set_bytes&g0.tab=1", "These series share"],
   explore: ["/explore?namespace=checkout&job=checkout-api&split=version", "differ from yesterday"],
   targets: ["/targets?missing=search-indexer", "comes closest"],
   alerts: ["/alerts", "fired 6 times this week"],

@@ -4,7 +4,7 @@ import { statisticsOf, type Lines } from "../../chart/lines";
 import { LineName } from "../../chart/Tooltip";
 import { DAY } from "../../core/clock";
 import { capital, columnFormat, whole, type Unit } from "../../core/format";
-import { labelsKey, seriesText } from "../../core/labels";
+import { commonText, labelsKey, seriesText } from "../../core/labels";
 import { useLoad } from "../../core/load";
 import { numbers } from "../../core/promql";
 import { Wide } from "../../parts/basics";
@@ -36,7 +36,7 @@ export function Legend(props: {
   const shown = isAll ? rows : rows.slice(0, FEW);
   const format = columnFormat(rows.map(({ statistics }) => statistics.max), unit);
   const cell = (value: number | null) => (value === null ? "–" : format(value));
-  const common = Object.entries(naming.common).filter(([, value]) => value !== "");
+  const common = lines.length > 1 ? commonText(naming.common) : "";
   return (
     <Wide>
       <table class="table legend">
@@ -81,18 +81,14 @@ export function Legend(props: {
           })}
         </tbody>
       </table>
-      {(rows.length > FEW || (common.length > 0 && lines.length > 1)) && (
+      {(rows.length > FEW || common) && (
         <p class="below quiet">
           {rows.length > FEW && (
             <button type="button" class="link" onClick={() => setAll(!isAll)}>
               {isAll ? "Show the largest" : `${whole(rows.length - FEW)} more`}
             </button>
           )}
-          {common.length > 0 && lines.length > 1 && (
-            <span class="cut">
-              All are <code>{seriesText(naming.common)}</code>
-            </span>
-          )}
+          {common && <span class="cut">{common}</span>}
         </p>
       )}
     </Wide>

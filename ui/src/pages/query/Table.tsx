@@ -2,7 +2,7 @@
 import { useMemo, useState } from "preact/hooks";
 import { stamp } from "../../core/clock";
 import { digits, quantity, whole, type Unit } from "../../core/format";
-import { labelsKey, naming, seriesText } from "../../core/labels";
+import { commonText, labelsKey, naming, seriesText } from "../../core/labels";
 import { parseValue, type Histogram, type Result, type Sample, type Series } from "../../core/promql";
 import { Wide } from "../../parts/basics";
 
@@ -82,11 +82,7 @@ function Rows({ rows, ...units }: { rows: (Sample | Series)[] } & Units) {
             {isAll ? "Show less" : `${whole(rows.length - FEW)} more`}
           </button>
         )}
-        {!isWide && Object.keys(names.common).length > 0 && (
-          <span>
-            All are <code>{seriesText(names.common)}</code>
-          </span>
-        )}
+        {!isWide && Object.keys(names.common).length > 0 && <span>{commonText(names.common)}</span>}
       </p>
     </Wide>
   );
