@@ -1,6 +1,6 @@
 // What could go without anybody noticing?
 import { useState } from "preact/hooks";
-import { bytes, capital, count, percent, short, whole } from "../../core/format";
+import { bytes, capital, count, short, whole } from "../../core/format";
 import { labelName } from "../../core/labels";
 import { useLoad } from "../../core/load";
 import { link, param, place, setParams } from "../../core/place";
@@ -9,7 +9,7 @@ import { matches } from "../../core/search";
 import { Answer, Filter, Note, Segments, Skeleton } from "../../parts/basics";
 import { MetricLabels } from "./MetricLabels";
 import { Savings } from "./Savings";
-import { growthBy, growthOfMetrics, loadEntries, loadTotals, type By, type Entry } from "./series";
+import { findingOf, growthBy, growthOfMetrics, loadEntries, loadTotals, type By, type Entry } from "./series";
 import { dayOfRead, hasRecords, loadUsage, notReadSince, recordedTime, type MetricUsage, type Recording, type State, type Usage } from "./usage";
 
 const KINDS = (["metric", "label", "job", "namespace"] as const).map((by) => [by, capital(by)] as const);
@@ -51,7 +51,7 @@ export function Cardinality() {
   const urlOf = (name: string) => (by === "label" ? link("query", { "g0.expr": `sort_desc(count by (__name__) ({${labelName(name)}!=""}))`, "g0.tab": "table" }) : link("explore", { [by]: name }));
   return (
     <>
-      <Sentence {...totals} largest={by === "label" ? undefined : entries[0]} nUnused={seriesOf(inState("unused"))} />
+      <Answer more={findingOf(totals.nSeries, totals.growthByJob, by === "label" ? undefined : entries[0], seriesOf(inState("unused")))}>{`${short(totals.nSeries)} series.`}</Answer>
       {[...new Set([...warnings, ...(usage?.warnings ?? [])])].map((text) => (
         <Note key={text} level="soon" title="Incomplete">
           {text}
@@ -183,20 +183,5 @@ function Caveats({ usage: { recording, isSent } }: { usage: Usage }) {
         </>
       )}
     </Note>
-  );
-}
-
-function Sentence({ nSeries, growthByJob, largest, nUnused }: { nSeries: number; growthByJob: Map<string, number> | undefined; largest: Entry | undefined; nUnused: number }) {
-  const jobs = [...(growthByJob ?? [])];
-  const added = jobs.reduce((sum, [, n]) => sum + n, 0);
-  const [cause] = jobs.sort(([, a], [, b]) => (b - a) * Math.sign(added));
-  if (!cause || Math.abs(added) <= nSeries / 200) {
-    const more = nUnused > 0 ? `${percent(nUnused / nSeries)} of them are unused.` : largest && `${largest.name} has ${percent(largest.series / nSeries)} of them.`;
-    return <Answer more={more}>{`${short(nSeries)} series${cause ? ", as many as yesterday" : ""}.`}</Answer>;
-  }
-  return (
-    <Answer more={`The job ${cause[0]} ${added > 0 ? "added" : "lost"} ${short(Math.abs(cause[1]))}.`}>
-      {`${short(nSeries)} series, ${short(Math.abs(added))} ${added > 0 ? "more" : "fewer"} than yesterday.`}
-    </Answer>
   );
 }

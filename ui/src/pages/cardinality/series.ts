@@ -1,9 +1,11 @@
 // Series and bytes by metric, label, job or namespace, and their growth since yesterday.
 import { get } from "../../core/api";
 import { DAY } from "../../core/clock";
+import { countBy } from "../../core/counts";
+import { percent, short } from "../../core/format";
 import { quote } from "../../core/labels";
 import { Queue } from "../../core/load";
-import { instant, numbers, numbersBy } from "../../core/promql";
+import { instant } from "../../core/promql";
 
 export type By = "metric" | "label" | "job" | "namespace";
 
@@ -14,8 +16,6 @@ export interface Entry {
   bytes: number;
 }
 
-/** The number of series that the last scrape of each target had. It is much cheaper than counting series. */
-const SCRAPED = "scrape_samples_post_metric_relabeling";
 const LIMIT = 10_000;
 
 export async function loadEntries(by: By, signal: AbortSignal) {
@@ -25,23 +25,38 @@ export async function loadEntries(by: By, signal: AbortSignal) {
 }
 
 export async function loadTotals(time: number, signal: AbortSignal) {
-  const [{ data }, before, jobs] = await Promise.all([
+  const [{ data }, growthByJob] = await Promise.all([
     get<{ headStats: { numSeries: number }; labelValueCountByLabelName: { name: string; value: number }[] }>("status/tsdb", { limit: 1000 }, signal),
-    numbers(`sum(${SCRAPED})`, time - DAY, signal),
     growthBy("job", time, signal),
   ]);
   return {
     nSeries: data.headStats.numSeries,
     nValues: new Map(data.labelValueCountByLabelName.map(({ name, value }) => [name, value])),
-    /** Undefined if the cluster has no data of yesterday. */
-    growthByJob: before.length > 0 ? jobs : undefined,
+    growthByJob,
   };
 }
 
-/** Returns the number of additional series by a label of targets. */
-export function growthBy(label: string, time: number, signal: AbortSignal): Promise<Map<string, number>> {
-  const [today, yesterday] = ["", " offset 1d"].map((offset) => `sum by (${label}) (${SCRAPED}${offset})`);
-  return numbersBy(label, `${today} - ${yesterday} or ${today} or -${yesterday}`, time, signal);
+export async function growthBy(label: string, time: number, signal: AbortSignal): Promise<Map<string, number> | undefined> {
+  const [today, yesterday] = await Promise.all([countBy(label, time, signal), countBy(label, time - DAY, signal)]);
+  return growthOf(today, yesterday);
+}
+
+/** Returns the number of additional series for each value of a label; undefined if one of the days has no counts. */
+export function growthOf(today: Map<string, number>, yesterday: Map<string, number>): Map<string, number> | undefined {
+  if (today.size === 0 || yesterday.size === 0) return undefined;
+  return new Map([...today.keys(), ...yesterday.keys()].map((name) => [name, (today.get(name) ?? 0) - (yesterday.get(name) ?? 0)]));
+}
+
+/**
+ * Returns the sentence after the number of series. It claims no growth of the total, since the counts of jobs do not add up to it:
+ * they have the series of a Pushgateway twice, and lack those that are pushed into a scraped job.
+ */
+export function findingOf(nSeries: number, growthByJob: Map<string, number> | undefined, largest: Entry | undefined, nUnused: number): string {
+  if (nSeries === 0) return "";
+  const [job = "", added = 0] = [...(growthByJob ?? [])].sort(([, a], [, b]) => Math.abs(b) - Math.abs(a))[0] ?? [];
+  if (Math.abs(added) > nSeries / 200) return `${job ? `The job ${job}` : "Metrics without a job"} ${added > 0 ? "added" : "lost"} ${short(Math.abs(added))} since yesterday.`;
+  if (nUnused > 0) return `${percent(nUnused / nSeries)} of them are unused.`;
+  return largest ? `${largest.name} has ${percent(largest.series / nSeries)} of them.` : "";
 }
 
 /** Returns the number of additional series of each metric, except those that exceed a limit of queries. */

@@ -17,7 +17,7 @@ export function Explore() {
   if (!workloads) return error ? <Note level="now" title="No answer">{error.message}</Note> : <Skeleton />;
   const asked = Object.fromEntries(SELECTING.flatMap((name) => (params.has(name) ? [[name, params.get(name) ?? ""]] : []))) as Labels;
   const labels = Object.keys(asked).length > 0 ? asked : workloads[0]?.labels;
-  if (!labels) return <Answer more="Explore needs targets.">Nothing is scraped yet.</Answer>;
+  if (!labels) return <Answer more="Explore shows the jobs that are scraped or that push.">No job has series now.</Answer>;
   return (
     <>
       <Metrics key={selectorOf(labels)} labels={labels} />
@@ -48,7 +48,7 @@ function Workloads({ all, chosen }: { all: Workload[]; chosen: Labels }) {
               <li key={`${namespace} ${workload.name}`} data-row class={namespace ? "in" : ""}>
                 <a href={link("explore", workload.labels)} aria-current={workload.name === chosen["job"] && (!namespace || namespace === chosen["namespace"]) ? "true" : undefined}>
                   <span class="cut">{workload.name}</span>
-                  <span class={`push ${workload.nDown > 0 ? "now" : "quiet"}`}>{workload.nDown > 0 ? `${workload.nDown} down` : workload.nTargets}</span>
+                  <span class={`push ${workload.nDown > 0 ? "now" : "quiet"}`}>{workload.nDown > 0 ? `${workload.nDown} down` : workload.nTargets || "no targets"}</span>
                 </a>
               </li>
             )),

@@ -16,7 +16,11 @@ export interface Workload {
 export const SELECTING = ["instance", "member", "pod", "job", "node", "namespace"];
 
 export async function loadWorkloads(time: number, signal: AbortSignal): Promise<Workload[]> {
-  const [{ data }, up] = await Promise.all([instant("count by (namespace, job) (up)", time, signal), numbers("sum by (namespace, job) (up)", time, signal)]);
+  const [{ data }, up, { data: jobs }] = await Promise.all([
+    instant("count by (namespace, job) (up)", time, signal),
+    numbers("sum by (namespace, job) (up)", time, signal),
+    get<string[]>("label/job/values", { start: time - 600, end: time }, signal),
+  ]);
   const nUp = new Map(up.map(({ labels, value }) => [labelsKey(labels), value]));
   const found = data.resultType === "vector" ? data.result : [];
   const workloads = found.map(({ metric, value }): Workload => {
@@ -24,7 +28,14 @@ export async function loadWorkloads(time: number, signal: AbortSignal): Promise<
     const nTargets = Number(value?.[1]);
     return { labels: namespace ? { namespace, job: name } : { job: name }, name, namespace, nTargets, nDown: nTargets - (nUp.get(labelsKey(metric)) ?? 0) };
   });
-  return workloads.sort((a, b) => Number(!a.namespace) - Number(!b.namespace) || a.namespace.localeCompare(b.namespace) || a.name.localeCompare(b.name));
+  workloads.sort((a, b) => Number(!a.namespace) - Number(!b.namespace) || a.namespace.localeCompare(b.namespace) || a.name.localeCompare(b.name));
+  return withPushed(workloads, jobs);
+}
+
+/** Appends the jobs that have series but no targets, such as those that push. */
+export function withPushed(scraped: Workload[], jobs: string[]): Workload[] {
+  const known = new Set(scraped.map(({ name }) => name));
+  return [...scraped, ...jobs.filter((name) => !known.has(name)).map((name) => ({ labels: { job: name }, name, namespace: "", nTargets: 0, nDown: 0 }))];
 }
 
 export function selectorOf(labels: Labels): string {

@@ -1,8 +1,9 @@
-// The cluster in five figures.
+// The cluster in a few figures.
 import { get, teamName } from "../../core/api";
 import { isAdmin } from "../../core/caller";
 import type { ClusterState } from "../../core/cluster";
 import { DAY } from "../../core/clock";
+import { loadUnscrapedSelector, SCRAPED } from "../../core/counts";
 import { duration, short, whole } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { link } from "../../core/place";
@@ -10,7 +11,7 @@ import { numbers } from "../../core/promql";
 import { now } from "../../core/range";
 import { Panel } from "../../parts/basics";
 
-const SERIES = "sum(scrape_samples_post_metric_relabeling)";
+const SERIES = `sum(${SCRAPED})`;
 
 /** Histograms are classic or native, as the configuration says. */
 const LATENCY = ["sum by (le) (rate(pleiades_querier_query_duration_seconds_bucket[5m]))", "sum(rate(pleiades_querier_query_duration_seconds[5m]))"]
@@ -32,6 +33,11 @@ export function Facts() {
     ]);
     return { state, targets, up, series, before, rate, latency };
   });
+  // These series have to be read to be counted, so the figure is loaded only every five minutes.
+  const nUnscraped = useLoad(String(Math.floor(now.value / 300)), async (signal) => {
+    const time = now.peek();
+    return (await numbers(`count(${await loadUnscrapedSelector(time, signal)})`, time, signal))[0]?.value;
+  }).data;
   if (!data) return null;
   const { state, targets = 0, up = 0, series, before, rate, latency } = data;
   const ingesters = state?.members.filter(({ role }) => role === "ingester") ?? [];
@@ -39,7 +45,8 @@ export function Facts() {
   const growth = series && before ? series / before - 1 : 0;
   const facts: [string, preact.ComponentChildren][] = [
     ["Targets scraped", up < targets ? <><b class="now">{whole(up)}</b> of {whole(targets)}</> : <b>{whole(targets)}</b>],
-    ...(series === undefined ? [] : [["Series", <><b>{short(series)}</b> {Math.abs(growth) > 0.05 && <span class="soon">{growth > 0 ? "+" : "−"}{Math.abs(growth * 100).toFixed(0)} %</span>}</>] as [string, preact.ComponentChildren]]),
+    ...(series === undefined ? [] : [["Series scraped", <><b>{short(series)}</b> {Math.abs(growth) > 0.05 && <span class="soon">{growth > 0 ? "+" : "−"}{Math.abs(growth * 100).toFixed(0)} %</span>}</>] as [string, preact.ComponentChildren]]),
+    ...(nUnscraped === undefined ? [] : [["Series without a target", <b>{short(nUnscraped)}</b>] as [string, preact.ComponentChildren]]),
     ...(rate === undefined ? [] : [["Samples stored a second", <b>{short(rate)}</b>] as [string, preact.ComponentChildren]]),
     ...(latency === undefined || Number.isNaN(latency) ? [] : [["Queries, p99", <b>{duration(latency)}</b>] as [string, preact.ComponentChildren]]),
   ];
