@@ -1,7 +1,8 @@
 // Why a target is missing, in words.
 import { deepEqual, equal } from "node:assert/strict";
 import test from "node:test";
-import { causeOf } from "../src/core/targets";
+import { doubtOf, emptyJobsOf } from "../src/core/discovery";
+import { allScrapedText, causeOf } from "../src/core/targets";
 import type { Trace } from "../src/pages/targets/trace";
 import { trailOf } from "../src/pages/targets/trail";
 
@@ -17,6 +18,15 @@ test("the trail of a target ends where it is stuck", () => {
   const up = { ...down, health: "up", lastError: "" };
   equal(states({ ...NOTHING, active: [up] }), "done done done done");
   equal(states({ ...NOTHING, invalid: [{ ...target, error: "no address" }] }), "done stop rest rest");
+});
+
+test("a failing discovery is named, and the name is not blamed", () => {
+  const emptyJobs = emptyJobsOf(["a", "files"], [{ scrapePool: "a" }]);
+  const why = (failing: string[]) => trailOf("api-1", NOTHING, [], doubtOf({ emptyJobs, failing })).steps[0]?.text;
+  const start = "Searched the targets of two jobs. One job has no targets: files.";
+  equal(why([]), `${start} If discovery fails, the error is in the log of the discoverers, or of pleiades all.`);
+  equal(why(["file"]), `${start} Discovery by file_sd_configs has failed in the last 15 minutes. The error is in the log of the discoverers, or of pleiades all.`);
+  equal(doubtOf({ emptyJobs: [], failing: [] }), "");
 });
 
 test("the monitor that comes closest is named with what differs", () => {
@@ -38,6 +48,10 @@ test("an object without a target is explained", () => {
   equal(why("Pod", ""), "The pod has no IP address");
   equal(why("Pod", "10.0.0.1"), "No discovered service selects the pod");
   equal(why("Service", "10.0.0.1"), "The service has no endpoints");
+});
+
+test("no targets are not called scraped", () => {
+  deepEqual([0, 1, 2].map(allScrapedText), ["There are no targets.", "The only target is scraped.", "All 2 targets are scraped."]);
 });
 
 test("errors of scrapes come with advice", () => {

@@ -1,5 +1,6 @@
 // The answers of /api/v1/targets, and errors of scrapes in words.
 import type { Labels } from "./api";
+import { whole } from "./format";
 
 export interface Target {
   discoveredLabels: Labels;
@@ -23,6 +24,11 @@ export interface Targets {
 /** What a person would call the target. */
 export function nameOf({ labels, scrapeUrl }: Pick<Target, "labels" | "scrapeUrl">): string {
   return labels["pod"] ?? labels["instance"] ?? scrapeUrl;
+}
+
+/** Describes `n` targets of which none fails. */
+export function allScrapedText(n: number): string {
+  return n === 0 ? "There are no targets." : n === 1 ? "The only target is scraped." : `All ${whole(n)} targets are scraped.`;
 }
 
 export interface Cause {

@@ -1,5 +1,6 @@
 // How many targets each job discovers, and how many of them it keeps.
 import { get } from "../../core/api";
+import { loadJobNames } from "../../core/discovery";
 import { whole } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { link } from "../../core/place";
@@ -8,10 +9,11 @@ import type { Targets } from "../../core/targets";
 import { Panel } from "../../parts/basics";
 
 async function load(signal: AbortSignal) {
-  const { activeTargets, droppedTargetCounts } = (await get<Targets>("targets", {}, signal)).data;
+  const [{ data }, names] = await Promise.all([get<Targets>("targets", {}, signal), loadJobNames(signal)]);
+  const { activeTargets, droppedTargetCounts } = data;
   const kept = new Map<string, number>();
   for (const { scrapePool } of activeTargets) kept.set(scrapePool, (kept.get(scrapePool) ?? 0) + 1);
-  const jobs = new Set([...kept.keys(), ...Object.keys(droppedTargetCounts ?? {})]);
+  const jobs = new Set([...names, ...kept.keys(), ...Object.keys(droppedTargetCounts ?? {})]);
   return [...jobs].sort().map((job) => ({ job, nKept: kept.get(job) ?? 0, nDropped: droppedTargetCounts?.[job] ?? 0 }));
 }
 

@@ -2,6 +2,7 @@
 import { useState } from "preact/hooks";
 import { parseDuration } from "../../core/duration";
 import { duration, whole } from "../../core/format";
+import { link } from "../../core/place";
 import { causeOf, nameOf, type Target } from "../../core/targets";
 import { Badge, Wide } from "../../parts/basics";
 import { TargetLabels } from "./TargetLabels";
@@ -44,6 +45,19 @@ export function JobRows({ jobs, isFiltered }: { jobs: Job[]; isFiltered: boolean
 function JobRow({ job, isFiltered }: { job: Job; isFiltered: boolean }) {
   const [choice, setChoice] = useState<boolean | null>(null);
   const { targets, failing } = job;
+  if (targets.length === 0) {
+    return (
+      <tr data-row>
+        <td>
+          <a href={link("targets", { search: job.name, show: "dropped" })}>{job.name}</a>
+        </td>
+        <td class="num soon">0</td>
+        <td class="second wide-only" colSpan={4}>
+          No targets: none was discovered, or none was kept.
+        </td>
+      </tr>
+    );
+  }
   const isOpen = choice ?? (failing.length > 0 || isFiltered);
   const slowest = targets.reduce((most, { lastScrapeDuration }) => Math.max(most, lastScrapeDuration), 0);
   const [, kind, name = job.name, endpoint] = /^(\w+Monitor\/)(.+)(\/\d+)$/.exec(job.name) ?? [];

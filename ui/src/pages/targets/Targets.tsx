@@ -1,12 +1,13 @@
 // What is not being scraped, and why?
 import { useMemo } from "preact/hooks";
 import { get } from "../../core/api";
+import { doubtOf, emptyJobsOf, loadFailingMechanisms, loadJobNames } from "../../core/discovery";
 import { capital, count, list, whole } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { param, place } from "../../core/place";
 import { numbersBy } from "../../core/promql";
 import { now } from "../../core/range";
-import { nameOf, type Target, type Targets as Data } from "../../core/targets";
+import { allScrapedText, nameOf, type Target, type Targets as Data } from "../../core/targets";
 import { Answer, Filter, Note, Segments, Skeleton } from "../../parts/basics";
 import { Dropped } from "./Dropped";
 import { JobRows } from "./JobRows";
@@ -24,11 +25,15 @@ type Show = "all" | "failing" | "dropped";
 
 export function Targets() {
   const { data, error } = useLoad(String(now.value), async (signal) => {
-    const [targets, samples] = await Promise.all([
+    const [targets, samples, names, mechanisms] = await Promise.all([
       get<Data>("targets", { state: "active" }, signal),
       numbersBy("job", "max by (job) (scrape_samples_scraped)", now.value, signal),
+      loadJobNames(signal),
+      loadFailingMechanisms(now.value, signal),
     ]);
-    return { ...targets, jobs: jobsOf(targets.data.activeTargets, samples) };
+    const emptyJobs = emptyJobsOf(names, targets.data.activeTargets);
+    const jobs = [...jobsOf(targets.data.activeTargets, samples), ...emptyJobs.map((name): Job => ({ name, targets: [], failing: [] }))];
+    return { ...targets, jobs, isFailing: mechanisms.length > 0, doubt: doubtOf({ emptyJobs, failing: mechanisms }) };
   });
   // Prometheus' links name a job in `pool` or `scrapePool`.
   const { params, name } = place.value;
@@ -40,7 +45,12 @@ export function Targets() {
   const shown = show === "failing" ? found.filter((job) => job.failing.length > 0) : found;
   return (
     <>
-      <Sentence all={data.data.activeTargets} failing={failing} />
+      <Sentence all={data.data.activeTargets} failing={failing} doubt={data.doubt} />
+      {data.isFailing && data.data.activeTargets.length > 0 && (
+        <Note level="soon" title="Discovery">
+          {data.doubt}
+        </Note>
+      )}
       {data.warnings.map((text) => (
         <Note key={text} level="soon" title="Incomplete">
           {text}
@@ -63,7 +73,7 @@ export function Targets() {
         </header>
         {show === "dropped" ? <Dropped filter={filter} /> : <JobRows jobs={shown} isFiltered={filter !== ""} />}
       </section>
-      <WhyMissing />
+      <WhyMissing doubt={data.doubt} />
     </>
   );
 }
@@ -90,12 +100,12 @@ function narrowed(job: Job, filter: string): Job | undefined {
   return targets.length > 0 ? { ...job, targets, failing: job.failing.filter(matches) } : undefined;
 }
 
-function Sentence({ all, failing }: { all: Target[]; failing: Job[] }) {
+function Sentence({ all, failing, doubt }: { all: Target[]; failing: Job[]; doubt: string }) {
   const down = failing.flatMap((job) => job.failing);
   const nUp = all.filter(({ health }) => health === "up").length;
   const [first] = down;
-  if (all.length === 0) return <Answer more="Add a job to the configuration.">Nothing is scraped yet.</Answer>;
-  if (nUp === all.length) return <Answer>{nUp === 1 ? "The only target is scraped." : `All ${whole(nUp)} targets are scraped.`}</Answer>;
+  if (all.length === 0) return <Answer more={doubt || "Add a job to the configuration."}>Nothing is scraped yet.</Answer>;
+  if (nUp === all.length) return <Answer>{allScrapedText(nUp)}</Answer>;
   const jobs = list([...new Set(down.map(({ labels, scrapePool }) => labels["job"] ?? scrapePool))]);
   const who = first && down.length === 1 ? `${nameOf(first)} fails` : `${capital(count(down.length, "target"))} of ${jobs} fail`;
   return (

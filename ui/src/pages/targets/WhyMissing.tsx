@@ -12,19 +12,19 @@ import { TargetLabels } from "./TargetLabels";
 import type { Trace } from "./trace";
 import { trailOf, type Trail, type TrailStep } from "./trail";
 
-async function loadTrail(name: string, signal: AbortSignal): Promise<Trail> {
+async function loadTrail(name: string, doubt: string, signal: AbortSignal): Promise<Trail> {
   const pattern = quote(`\\Q${name}\\E(-.*)?`);
   const [trace, reported] = await Promise.all([
     get<Trace>("targets/trace", { name }, signal),
     numbersBy("namespace", `count by (namespace) (kube_pod_info{pod=~${pattern}} or kube_service_info{service=~${pattern}})`, now.peek(), signal),
   ]);
-  return trailOf(name, trace.data, [...reported.keys()]);
+  return trailOf(name, trace.data, [...reported.keys()], doubt);
 }
 
-export function WhyMissing() {
+export function WhyMissing({ doubt }: { doubt: string }) {
   const [name, setName] = param("missing", "");
   const [text, setText] = useState(name);
-  const { data: trail, error } = useLoad(name ? `${name} ${now.value}` : null, (signal) => loadTrail(name, signal));
+  const { data: trail, error } = useLoad(name ? `${name} ${now.value} ${doubt}` : null, (signal) => loadTrail(name, doubt, signal));
   return (
     <aside class="panel why" aria-label="Why missing?">
       <header>

@@ -23,11 +23,11 @@ export interface TrailStep {
 const STAGES = ["Discovered", "Selected by a job", "Assigned to an ingester", "Scraped"];
 const notReached = (from: number) => STAGES.slice(from).map((stage): TrailStep => ({ title: `${stage}: not reached`, state: "rest" }));
 
-/** `reportedIn` are the namespaces in which kube-state-metrics reports the name; discovery may not watch them. */
-export function trailOf(name: string, trace: Trace, reportedIn: string[] = []): Trail {
+/** `reportedIn` are the namespaces in which kube-state-metrics reports the name; discovery may not watch them. `doubt` says why discovery may have missed it. */
+export function trailOf(name: string, trace: Trace, reportedIn: string[] = [], doubt = ""): Trail {
   const { objects, active, dropped, invalid } = trace;
   const all = [...active, ...invalid, ...dropped];
-  if (all.length === 0) return undiscovered(name, trace, reportedIn);
+  if (all.length === 0) return undiscovered(name, trace, reportedIn, doubt);
   const found: TrailStep = { title: "Discovery found it", state: "done", text: `Through ${list([...new Set(all.map(mechanismOf))])}.` };
   const { answer, steps } = active[0] ? selected(active[0], active) : invalid[0] ? rejected(invalid[0]) : unselected(closestFirst(dropped));
   return { answer, steps: [...(objects.length > 0 ? [exists(objects)] : []), found, ...steps] };
@@ -42,7 +42,7 @@ function exists(objects: KubernetesObject[]): TrailStep {
   return { title: "It exists in Kubernetes", state: "done", text: `${where}, with ${ports.length === 0 ? "no declared port" : `${ports.length === 1 ? "port" : "ports"} ${list(ports)}`}.` };
 }
 
-function undiscovered(name: string, { objects, watchedNamespaces: watched, nJobs, nUnsearched }: Trace, reportedIn: string[]): Trail {
+function undiscovered(name: string, { objects, watchedNamespaces: watched, nJobs, nUnsearched }: Trace, reportedIn: string[], doubt: string): Trail {
   const unsearched = nUnsearched > 0 ? ` Raise keep_dropped_targets to search ${count(nUnsearched, "more dropped target")}.` : "";
   const stop = (title: string, text: string): TrailStep => ({ title, text: text + unsearched, state: "stop" });
   const scope = watched.length === 0 ? "no namespace" : watched.includes("") ? "all namespaces" : list(watched, 8);
@@ -59,12 +59,12 @@ function undiscovered(name: string, { objects, watchedNamespaces: watched, nJobs
   }
   if (reportedIn.length > 0) {
     const reported: TrailStep = { title: "It exists in Kubernetes", state: "done", text: `kube-state-metrics reports it in ${list(reportedIn)}.` };
-    const why = stop("Discovery does not watch it", `It watches ${scope}. Check the namespaces and selectors of the job or monitor, that the Prometheus object selects the monitor, and the permissions of the discoverers.`);
+    const why = stop("Discovery does not watch it", `It watches ${scope}. Check the namespaces and selectors of the job or monitor, that the Prometheus object selects the monitor, and the permissions of the discoverers. ${doubt}`.trim());
     return { answer: `${name} exists, but no job looks for it.`, steps: [reported, why, ...notReached(1)] };
   }
   const kubernetes = watched.length > 0 ? `, and the watched pods and services in ${scope}` : "";
   const jobs = nJobs === undefined ? "your team" : count(nJobs, "job");
-  const why = stop("Not found", `Searched the targets of ${jobs}${kubernetes}. Is the name right, and does a job look where it runs?`);
+  const why = stop("Not found", `Searched the targets of ${jobs}${kubernetes}. ${doubt || "Check that a job looks where it runs, and under this name. Errors of discovery are in the log of the discoverers."}`);
   return { answer: `No discovery has found ${name}.`, steps: [why, ...notReached(1)] };
 }
 
