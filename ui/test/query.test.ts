@@ -11,6 +11,17 @@ import { expressionOf } from "../src/pages/explore/metrics";
 import { brief } from "../src/pages/query/Explanation";
 import { fixOf } from "../src/pages/query/fix";
 import { EMPTY, panelsOf, paramsOf, rangeOf } from "../src/pages/query/panels";
+import { joinsIn, reasonWithData } from "../src/pages/query/reason";
+
+test("an empty join is explained by its labels, not by its range", () => {
+  const advice = "Aggregate both sides by the same labels, or name the shared ones with on (…).";
+  equal(reasonWithData("a / b", "/", ["code", "job"], ["job"]).text, `The operator / pairs only series with equal labels. Only the left side has code. ${advice}`);
+  equal(reasonWithData("rate(a[5m]) / b", "/").text, `The operator / pairs only series with equal labels. ${advice}`);
+  equal(reasonWithData("a / b > 1", "/", ["job"], ["job"]).title, "Nothing matches now.");
+  equal(reasonWithData("rate(a[1s]) / 2").title, "No values in this time.");
+  const matching = { on: false, labels: [] };
+  deepEqual(joinsIn({ op: "or", matching, lhs: { op: "*", matching: null, lhs: { op: "/", matching } } }).map(({ op }) => op), ["/"]);
+});
 
 test("the limit of an alert is the number that its expression is compared with", () => {
   deepEqual(thresholdOf("sum(rate(a[5m])) > 0.5"), { left: "sum(rate(a[5m]))", operator: ">", limit: 0.5 });

@@ -1,7 +1,7 @@
 // Finds the selector and the matcher because of which a query has no result.
 import { get, post } from "../../core/api";
-import { short } from "../../core/format";
-import { quote } from "../../core/labels";
+import { list, short } from "../../core/format";
+import { labelName, quote } from "../../core/labels";
 import { nearest } from "../../core/nearest";
 import { numbers } from "../../core/promql";
 import type { Range } from "../../core/range";
@@ -19,7 +19,16 @@ interface Matcher {
   type: string;
 }
 
+interface Join {
+  op: string;
+  lhs: Selector;
+  rhs: Selector;
+  /** Null if an operand is a scalar. */
+  matching: { on: boolean; labels: string[] } | null;
+}
+
 interface Selector {
+  type: string;
   name: string;
   matchers: Matcher[];
 }
@@ -30,9 +39,42 @@ export async function reasonOf(expression: string, range: Range, signal: AbortSi
     const reason = await reasonOfSelector(expression, selector, range, signal);
     if (reason) return reason;
   }
-  return /[<>=!]=?|\b(and|unless|on|ignoring)\b/.test(expression.replace(/\{[^}]*\}/g, ""))
+  const [join] = joinsIn(tree);
+  const sides = join && !join.matching?.on && join.matching?.labels.length === 0 ? [join.lhs, join.rhs] : [];
+  const [left, right] = sides.every(({ type }) => type === "vectorSelector") ? await Promise.all(sides.map((side) => labelNamesOf(side, range, signal))) : [];
+  return reasonWithData(expression, join?.op, left, right);
+}
+
+/** Explains an empty result whose metrics all exist. `operator` is arithmetic between two vectors, whose label names may be known. */
+export function reasonWithData(expression: string, operator?: string, left: string[] = [], right: string[] = []): Reason {
+  const only = (side: string, own: string[], other: string[]) => {
+    const names = own.filter((name) => !other.includes(name));
+    return names.length > 0 && other.length > 0 ? ` Only the ${side} side has ${list(names, 6)}.` : "";
+  };
+  const differences = only("left", left, right) + only("right", right, left);
+  const isFiltered = /[<>=!]=?|\b(and|unless|on|ignoring)\b/.test(expression.replace(/\{[^}]*\}/g, ""));
+  if (operator && (differences || !isFiltered)) {
+    return {
+      title: "The labels of the two sides may not match.",
+      text: `The operator ${operator} pairs only series with equal labels.${differences} Aggregate both sides by the same labels, or name the shared ones with on (…).`,
+    };
+  }
+  return isFiltered
     ? { title: "Nothing matches now.", text: "There is data, but no series passes the comparison or has a partner on the other side." }
     : { title: "No values in this time.", text: "There is data nearby. A longer range may show it." };
+}
+
+async function labelNamesOf({ matchers }: Selector, { start, end }: Range, signal: AbortSignal): Promise<string[]> {
+  const match = `{${matchers.map(({ name, type, value }) => labelName(name) + type + quote(value)).join(", ")}}`;
+  return (await get<string[]>("labels", { "match[]": match, start, end }, signal)).data;
+}
+
+/** Returns the arithmetic operations between two vectors in a syntax tree, the innermost first. */
+export function joinsIn(node: unknown): Join[] {
+  if (typeof node !== "object" || node === null) return [];
+  const join = node as Join;
+  const isJoin = join.matching && /^([-+*/%^]|atan2)$/.test(join.op);
+  return [...Object.values(node).flatMap(joinsIn), ...(isJoin ? [join] : [])];
 }
 
 async function reasonOfSelector(expression: string, { name, matchers }: Selector, range: Range, signal: AbortSignal): Promise<Reason | undefined> {
