@@ -76,7 +76,7 @@ function Noticers({ effect }: { effect: DropEffect }): JSX.Element {
         {hasRecords(recording) ? (
           <Row aside={lastRead !== undefined && `last read ${last(lastRead)}`}>{`${capital(count(reads, "read"))} ${recordedTime(recording)}`}</Row>
         ) : (
-          <Row>Dashboards may: reads are not recorded</Row>
+          <Row>Dashboards may read it, but reads are not recorded</Row>
         )}
         {readers.slice(0, FEW).map(({ name, team, reads, lastRead }) => (
           <Row key={`${team} ${name}`} isInner aside={`${count(reads, "read")}, ${last(lastRead)}`}>

@@ -3,8 +3,6 @@ import type { ComponentChildren, JSX } from "preact";
 import { get } from "../../core/api";
 import { stamp } from "../../core/clock";
 import { bytes, capital, count, elapsed, list, percent, short } from "../../core/format";
-import { useLoad } from "../../core/load";
-import { now } from "../../core/range";
 import { Badge, Panel, type Level } from "../../parts/basics";
 
 interface Span {
@@ -22,7 +20,7 @@ interface Contents extends Span {
   removals: (Span & { selector: string; keep: string; bytes: number; notBefore: string })[];
 }
 
-interface Status {
+export interface ArchiveStatus {
   /** Empty without an archive. */
   url: string;
   readOnly: boolean;
@@ -40,8 +38,9 @@ const MAX_HOLES = 5;
 const minute = (time: string): string => stamp(Date.parse(time) / 1000).slice(0, -3);
 const span = ({ from, until }: Span): string => `${minute(from)} to ${minute(until)}`;
 
-export function Archive(): JSX.Element | null {
-  const { data } = useLoad(String(now.value), async (signal) => (await get<Status>("status/archive", {}, signal)).data);
+export const loadArchive = async (signal: AbortSignal): Promise<ArchiveStatus> => (await get<ArchiveStatus>("status/archive", {}, signal)).data;
+
+export function Archive({ data }: { data: ArchiveStatus | undefined }): JSX.Element | null {
   if (!data?.url) return null;
   const { url, readOnly, contents, pendingDays, pendingDeletions, errors } = data;
   return (

@@ -7,7 +7,8 @@ import { list, percent, short, whole } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { now } from "../../core/range";
 import { Answer, Note, Panel, Skeleton } from "../../parts/basics";
-import { Archive } from "./Archive";
+import { Archive, loadArchive, type ArchiveStatus } from "./Archive";
+import { oneProcessCopies, shortageOf } from "./copies";
 import { HaPairs } from "./HaPairs";
 import { Ingesters } from "./Ingesters";
 import { Others } from "./Others";
@@ -17,16 +18,17 @@ import { Repair } from "./Repair";
 
 export function Cluster() {
   const { data, error } = useLoad(String(now.value), (signal) => loadCluster(["samples", "queries", "groups"], now.peek(), signal));
+  const archive = useLoad(String(now.value), loadArchive).data;
   if (!data) return error ? <Note level="now" title="No answer">{error.message}</Note> : <Skeleton />;
   const { state, figures } = data;
   const hasUsage = !isOneProcess(state.members);
   const of = (role: Member["role"]) => state.members.filter((member) => member.role === role).sort((a, b) => a.id.localeCompare(b.id, undefined, { numeric: true }));
   return (
     <>
-      <Sentence state={state} />
+      <Sentence state={state} archive={archive} />
       <div class="evidence">
         <Ingesters members={of("ingester")} copies={state.replicationFactor} figures={figures} hasUsage={hasUsage} />
-        <Archive />
+        <Archive data={archive} />
         <RemoteWrite />
         <HaPairs />
         <div class="roles">
@@ -44,7 +46,7 @@ export function Cluster() {
   );
 }
 
-function Sentence({ state }: { state: ClusterState }) {
+function Sentence({ state, archive }: { state: ClusterState; archive: ArchiveStatus | undefined }) {
   const { members, replicationFactor: copies, unavailableShards, underreplicatedShards } = state;
   const unhealthy = members.filter((member) => member.state === "unhealthy").map(({ id }) => id);
   const healthy = members.filter((member) => member.role === "ingester" && member.state !== "unhealthy");
@@ -56,15 +58,14 @@ function Sentence({ state }: { state: ClusterState }) {
   ].join(" ").trim();
   if (healthy.length === 0) return <Answer more={more}>No ingester stores data.</Answer>;
   if (unavailableShards > 0) return <Answer more={more}>{percent(unavailableShards / N_SHARDS)} of all shards have no copy that answers.</Answer>;
-  if (copies === 1) return <Answer more={more || <OneCopy members={members} />}>Every shard is there.</Answer>;
-  if (alone > 0) return <Answer more={more}>Every shard has a copy that answers, {percent(alone / N_SHARDS)} only one.</Answer>;
-  if (underreplicatedShards > 0) return <Answer more={more}>Every shard has a copy that answers, {percent(underreplicatedShards / N_SHARDS)} fewer than {copies}.</Answer>;
+  if (copies === 1) return <Answer more={more || <OneCopy members={members} archive={archive} />}>Every shard is there.</Answer>;
+  if (alone > 0 || underreplicatedShards > 0) return <Answer more={more}>{shortageOf(alone, underreplicatedShards, copies)}</Answer>;
   return <Answer more={more}>Every shard has {copies === 2 ? "both" : `all ${copies}`} copies.</Answer>;
 }
 
 /** Says how to get a second copy. `pleiades scale` refuses a factor above the number of ingesters. */
-function OneCopy({ members }: { members: Member[] }): JSX.Element {
-  if (isOneProcess(members)) return <>One process keeps one copy of each sample on its disk. An archive, backups or a cluster give a second one.</>;
+function OneCopy({ members, archive }: { members: Member[]; archive: ArchiveStatus | undefined }): JSX.Element {
+  if (isOneProcess(members)) return <>{oneProcessCopies(archive)}</>;
   const nIngesters = members.filter(({ role, state }) => role === "ingester" && state === "active").length;
   return <>Each sample has one copy. For two, {nIngesters < 2 && "add an ingester and "}run <code>pleiades scale --replication-factor 2</code>.</>;
 }

@@ -24,6 +24,7 @@ export function Repair({ members }: { members: Member[] }) {
   const nLacking = importing.reduce((n, { lackingShards }) => n + lackingShards, 0);
   return (
     <Panel title="Repair and moves" actions={<span class="push quiet">{nLacking > 0 && `${whole(nLacking)} shards to go`}</span>}>
+      {!!max && <p class="below second">Shards that lack samples</p>}
       {data && !!max && <Chart label="Shards that lack samples" times={data.times} lines={data.lines} range={data.range} unit="" height={120} />}
       <ul class="imports">
         {importing.map(({ id, shards, lackingShards }) => {

@@ -4,10 +4,12 @@ import { teamName } from "../../core/api";
 import { isAdmin } from "../../core/caller";
 import { possibleCauses } from "../../core/changes";
 import { changes } from "../../core/day";
-import { capital, count, elapsed, list, whole } from "../../core/format";
+import { capital, count, elapsed, list } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { instant, numbers } from "../../core/promql";
 import { now } from "../../core/range";
+import { routing } from "../../core/routing";
+import { allScrapedText } from "../../core/targets";
 import { Answer, Note, Skeleton } from "../../parts/basics";
 import { AlertList } from "./AlertList";
 import { Changes } from "./Changes";
@@ -49,6 +51,11 @@ export function Overview() {
           {text}
         </Note>
       ))}
+      {routing.value.warnings.map((text) => (
+        <Note key={text} level="soon" title="Alertmanager">
+          Alerts may not arrive: {text}
+        </Note>
+      ))}
       <div class="evidence">
         {active.length > 0 && <AlertList active={active} />}
         <Groups />
@@ -75,7 +82,7 @@ function Sentence({ active, jobs }: { active: ActiveAlert[]; jobs: Job[] }) {
     const firing = active.filter(({ alert }) => alert.state === "firing").length;
     const soon = firing > 0 ? `${capital(count(firing, "warning"))} ${firing === 1 ? "fires" : "fire"}.` : "";
     if (down > 0) return <Answer more={soon}>{capital(targets)}</Answer>;
-    return <Answer more={soon || (all > 1 ? `All ${whole(all)} targets are scraped.` : `${capital(count(all, "target"))} is scraped.`)}>Nothing needs you.</Answer>;
+    return <Answer more={soon || allScrapedText(all)}>Nothing needs you.</Answer>;
   }
   const began = Math.min(...urgent.map(({ alert }) => Date.parse(alert.activeAt) / 1000));
   const earlier = changes.value.filter(({ at }) => at < began && at > began - BEFORE);
