@@ -358,7 +358,7 @@ impl Storage {
             pause,
         } = self.coverage().tick(watermark, now);
         if let Some(pause) = pause {
-            info!(pause = ?pause.to_std(), "process was paused");
+            info!(pause = %model::format_duration(pause), "process was paused");
         }
         let save = move |state: &StateStore| state.save_coverage(checkpoint, changed.as_ref());
         let is_saved = self.save("coverage", save).await.is_some();

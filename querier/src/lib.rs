@@ -125,7 +125,10 @@ pub fn run(
             tokio::select! {
                 biased;
                 () = stop.cancelled() => {}
-                () = until_ready => readiness.set(true),
+                () = until_ready => {
+                    readiness.set(true);
+                    tracing::info!("server is ready to receive web requests");
+                }
             }
             stop.cancelled().await;
             readiness.set(false);

@@ -309,7 +309,12 @@ fn watch_leadership(
             to.send_if_modified(|current| {
                 let changed = *current != now;
                 if changed {
-                    info!(leader = ?now, "leader changed");
+                    let leader = match &now {
+                        Leadership::Nobody => "none",
+                        Leadership::Other(peer) => peer.id.as_str(),
+                        Leadership::Own(_) => "self",
+                    };
+                    info!(leader, "leader changed");
                     *current = now;
                 }
                 changed

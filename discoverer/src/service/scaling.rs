@@ -105,7 +105,7 @@ impl Service {
             at: self.clock.now(),
         };
         self.execute(command, Code::InvalidArgument).await?;
-        info!(?ids, cancel, "drain requested");
+        info!(ids = %ids.join(","), cancel, "drain requested");
         Ok(())
     }
 

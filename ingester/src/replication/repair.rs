@@ -167,7 +167,7 @@ impl Repairer {
             .coverage()
             .update(now, |own| own.lose(&lost, &cluster.lifetimes));
         if let Some((first, _)) = lost.pieces().next() {
-            info!(since = ?first.start, shards = ?lost.shards(), "damaged data is copied again");
+            info!(since = %first.start, n_shards = lost.shards().len(), "damaged data is copied again");
             self.catch_up.include(first.start);
         }
     }
@@ -186,7 +186,8 @@ impl Repairer {
                 .await
             {
                 Ok(()) => {
-                    info!(group = ?damaged.group, range = ?damaged.range, "damaged data replaced");
+                    let group = damaged.group.map(tracing::field::display);
+                    info!(group, start = %damaged.range.start(), end = %damaged.range.end(), "damaged data replaced");
                 }
                 Err(error) => warn!(error = %Chain(&error), "removing damaged data failed"),
             }

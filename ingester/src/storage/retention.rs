@@ -38,7 +38,9 @@ pub(crate) fn configure_retention(
 /// Sets the retention of the database.
 fn set_retention(storage: &Storage, retention: Retention) {
     if retention != storage.db.retention() {
-        info!(time = ?retention.time, bytes = ?retention.bytes, "retention changed");
+        let time = retention.time.map(model::format_duration);
+        let time = time.as_deref().unwrap_or("unlimited");
+        info!(time, bytes = retention.bytes, "retention changed");
         storage.db.set_retention(retention);
     }
     let seconds = retention.time.map_or(0.0, Millis::as_seconds);

@@ -80,6 +80,7 @@ pub(crate) async fn run(mut args: All, matches: &ArgMatches) -> anyhow::Result<(
     }
     let (address, further_addresses) =
         (args.web_listen_address.split_first()).expect("the flag has a default");
+    info!(version = %*crate::version::NAME, address, data_dir = %args.storage_path.display(), "starting Pleiades");
     let network = Arc::new(InProcess::default());
     let components = Components::new(Arc::new(SystemClock), network, Offload::Threads);
     let components = args.memory.apply(components);
@@ -149,7 +150,6 @@ pub(crate) async fn run(mut args: All, matches: &ArgMatches) -> anyhow::Result<(
     tasks.spawn(async { Ok(ruler.await?) });
     tokio::spawn(reload_on_hangup(components, stop.clone()));
 
-    info!(address, "server is listening");
     let mut outcome = Ok(());
     while let Some(ended) = tasks.join_next().await {
         outcome = outcome.and(ended.context("a role panicked")?);
