@@ -1,7 +1,7 @@
 # setup         Install packages, RocksDB and jemalloc once, and write .cargo/config.toml. ROCKSDB=source takes nothing from conda-forge.
 # build         Build bin/pleiades with its web UI. PROFILE=release is for other machines, and PROFILE=profiling keeps line numbers for profilers.
 # package       Build a tarball and a Debian package in dist/.
-# run           Run a local cluster in the foreground. DATA=dir, WEB=host:port
+# run           Run a local cluster in the foreground. CONFIG=prometheus.yml, DATA=dir, WEB=host:port
 # test          Run the quick tests: those of each crate of the product, and one cluster of real processes.
 # test-all      Run test, test-slow and test-scripts.
 # test-slow     Run the other Rust tests: real processes, simulations, manifests and long random tests.
@@ -42,6 +42,8 @@ endif
 # With --workspace, all binaries have the same features, and share their compiled dependencies. A release has only its own.
 BUILD = cargo build --locked --profile $(PROFILE) $(if $(filter quick,$(PROFILE)),--workspace --bin,--package)
 BINARIES = $$(scripts/target-dir)/$(PROFILE)
+# Only the command line sets it, since many environments have a variable of this name.
+CONFIG =
 DATA ?= data
 WEB ?= 127.0.0.1:9090
 SEEDS ?= 2000
@@ -77,7 +79,7 @@ package:
 
 run: build
 	@echo "==> Starting the cluster (about 15 seconds)"
-	@exec bin/pleiades local up --data-dir $(DATA) --web.listen-address $(WEB) \
+	@exec bin/pleiades local up --data-dir $(DATA) --web.listen-address $(WEB) $(if $(CONFIG),--config.file "$(CONFIG)") \
 	    --discoverers 3 --ingesters 3 --queriers 1 --rulers 1 --replication-factor 2
 
 test: setup

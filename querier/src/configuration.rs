@@ -14,6 +14,8 @@ use crate::read::Source;
 pub(crate) struct Configuration {
     /// The time at which it was applied.
     pub(crate) applied_at: Timestamp,
+    /// The path of the main file on the discoverers.
+    pub(crate) path: String,
     /// The text, without secrets.
     pub(crate) text: String,
     /// The same of each scrape job.
@@ -46,6 +48,7 @@ impl Default for Configuration {
     fn default() -> Self {
         Self {
             applied_at: Timestamp::default(),
+            path: String::new(),
             text: String::new(),
             evaluation_interval: Millis::from_seconds(60),
             relabeling: BTreeMap::new(),
@@ -68,6 +71,7 @@ impl Configuration {
         let bundle = bundle_of(&committed.message);
         let base = Self {
             applied_at: components.clock.now(),
+            path: committed.message.path.clone(),
             ..Self::default()
         };
         // Both texts have their secrets removed. A text that cannot be parsed is not shown, since it may contain secrets.

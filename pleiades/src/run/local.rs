@@ -4,6 +4,7 @@
 //! data directory, where `cluster.json` always lists the members and their states.
 
 mod control;
+mod default_config;
 mod layout;
 mod processes;
 mod ready;

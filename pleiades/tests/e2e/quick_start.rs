@@ -81,9 +81,12 @@ async fn queries_are_complete_after_each_command_for_the_cluster() {
     let (make, commands) = commands.split_first().unwrap();
     let print_recipe = format!("{make} --dry-run --assume-old=build");
     let recipe = run(&mut checkout.shell(&print_recipe)).await.unwrap();
-    let up = checkout.shell(&recipe);
-    let cluster = Cluster::supervised_by(up, binary(), checkout.dir.path(), checkout.address);
-    let cluster = cluster.await.unwrap();
+    let start = async || {
+        let up = checkout.shell(&recipe);
+        let cluster = Cluster::supervised_by(up, binary(), checkout.dir.path(), checkout.address);
+        cluster.await.unwrap()
+    };
+    let cluster = start().await;
 
     let mut n_queries_without_a_member = 0;
     for line in commands {
@@ -106,6 +109,22 @@ async fn queries_are_complete_after_each_command_for_the_cluster() {
     assert_eq!(cluster.ring(&[]).await.unwrap().ingesters(), ["active"; 5]);
     cluster.local(&["kill", "ingester-0"]).await.unwrap();
     assert_complete(&cluster).await;
+    cluster.stop().await.unwrap();
+
+    // The next start has all ingesters, and a job that the user has added.
+    let config = checkout.dir.path().join("data/prometheus.yml");
+    let job = "  - job_name: mine\n    static_configs:\n      - targets: [\"127.0.0.1:9090\"]\n";
+    let edited = fs::read_to_string(&config).unwrap() + &checkout.with_own_address(job);
+    fs::write(&config, &edited).unwrap();
+    let cluster = start().await;
+    assert_eq!(cluster.members_of("ingester").unwrap().len(), 5);
+    harness::until("the added job is scraped", async || {
+        equal(cluster.api().value("up{job='mine'}").await?, 1.0)
+    })
+    .await;
+    let flags = cluster.api().data("/api/v1/status/flags").await.unwrap();
+    assert!(Path::new(flags["config.file"].as_str().unwrap()).ends_with("data/prometheus.yml"));
+    assert_eq!(fs::read_to_string(&config).unwrap(), edited);
     cluster.stop().await.unwrap();
 }
 
@@ -137,6 +156,15 @@ async fn one_process_scrapes_itself_and_has_its_samples_when_it_is_ready_again()
         equal(api.value("up").await?, 1.0)
     })
     .await;
+    let log = fs::read_to_string(process.log()).unwrap();
+    for part in [
+        env!("CARGO_PKG_VERSION"),
+        "data_dir=data-all",
+        "ready to receive web requests",
+        "time=15d",
+    ] {
+        assert!(log.contains(part), "{part}: {log}");
+    }
     process.stop().await.unwrap();
 
     let (process, api) = start().await;

@@ -62,7 +62,12 @@ pub(super) async fn config(State(api): State<Arc<Api>>) -> Reply {
 /// `/api/v1/status/flags`
 pub(super) async fn flags(State(api): State<Arc<Api>>) -> Reply {
     Reply::object(|fields| {
-        for (name, value) in &api.settings.flags {
+        // In a cluster, only discoverers have this flag.
+        let (flags, path) = (&api.settings.flags, &api.engine.configuration().path);
+        if !path.is_empty() && !flags.iter().any(|(name, _)| name == "config.file") {
+            fields.string("config.file", path);
+        }
+        for (name, value) in flags {
             fields.string(name, value);
         }
     })

@@ -279,7 +279,9 @@ async fn status_pages_of_user_interfaces_have_their_data() {
     );
     check(
         get("status/flags").await,
-        expect![[r#"200 {"status":"success","data":{"query.timeout":"2m"}}"#]],
+        expect![[
+            r#"200 {"status":"success","data":{"config.file":"prometheus.yml","query.timeout":"2m"}}"#
+        ]],
     );
     check(
         get("alertmanagers").await,

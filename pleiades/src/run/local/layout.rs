@@ -1,4 +1,4 @@
-//! The layout of a local cluster: members, ports, command lines and the default configuration.
+//! The layout of a local cluster: members, ports and command lines.
 use std::{
     io,
     net::{Ipv4Addr, SocketAddrV4, TcpListener},
@@ -170,23 +170,6 @@ pub(super) fn certificates_dir(data_dir: &Path) -> PathBuf {
 /// Returns the path of the file with the content of [`members_file_sd`].
 pub(super) fn members_path(data_dir: &Path) -> PathBuf {
     data_dir.join("members.json")
-}
-
-/// Returns the configuration of a cluster without `--config.file`: it scrapes itself and, if wanted, a node exporter.
-pub(super) fn default_config(data_dir: &Path, node_exporter: bool) -> String {
-    let members = members_path(data_dir);
-    let mut text = format!(
-        "# Written by `pleiades local up`, as --config.file is not set.\n\
-         global:\n  scrape_interval: 5s\n  scrape_timeout: 5s\n  evaluation_interval: 5s\n\
-         scrape_configs:\n  - job_name: pleiades\n    file_sd_configs:\n      - files: [{}]\n",
-        json!(members.display().to_string())
-    );
-    if node_exporter {
-        text.push_str(
-            "  - job_name: node\n    static_configs:\n      - targets: [\"127.0.0.1:9100\"]\n",
-        );
-    }
-    text
 }
 
 #[cfg(test)]

@@ -1,10 +1,5 @@
 //! `pleiades local up`: starts the members, watches them, serves control requests and stops the members gracefully.
-use std::{
-    collections::BTreeSet,
-    fs,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{collections::BTreeSet, fs, path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, bail};
 use clap::Args;
@@ -15,9 +10,10 @@ use tokio_util::sync::CancellationToken;
 
 use super::{
     control::{self, PendingRequest, Request},
+    default_config,
     layout::{self, ClusterSettings, Counts},
     processes::Processes,
-    roster::{self, Member, Roster, State},
+    roster::{Member, Roster, State},
     settle,
 };
 use crate::{
@@ -91,6 +87,8 @@ pub(super) async fn run(up: Up, telemetry: &TelemetryArgs) -> anyhow::Result<()>
         started = starting => match started {
             Ok(()) => {
                 print(&cluster.processes.roster.table());
+                let config_file = cluster.processes.settings.config_file.display();
+                print(&format!("configuration: {config_file}"));
                 print(&format!("web interface: http://{}", up.web_listen_address));
                 print("ready");
             }
@@ -129,7 +127,7 @@ struct Cluster {
 impl Cluster {
     /// Checks the arguments and writes the roster and the configuration. Starts no process yet.
     fn prepare(up: &Up, data_dir: PathBuf, telemetry: &TelemetryArgs) -> anyhow::Result<Self> {
-        let counts = up.counts;
+        let mut counts = up.counts;
         if ![1, 3, 5].contains(&counts.discoverers) {
             bail!("--discoverers must be 1, 3 or 5: a Raft group needs an odd number of members");
         }
@@ -154,9 +152,11 @@ impl Cluster {
         }
         let n_ingesters = previous.of_role("ingester").count();
         if n_ingesters > counts.ingesters {
-            bail!(
-                "the cluster has {n_ingesters} ingesters: start all of them, then remove some with `pleiades local scale`"
-            );
+            // Each of them has samples.
+            counts.ingesters = n_ingesters;
+            print(&format!(
+                "The cluster has {n_ingesters} ingesters, and all of them start. `pleiades local scale` removes some."
+            ));
         }
         let mut roster = layout::roster(counts, &up.web_listen_address, &previous)
             .context("find free ports on loopback")?;
@@ -167,7 +167,7 @@ impl Cluster {
             Some(file) => file
                 .canonicalize()
                 .with_context(|| format!("read {}", file.display()))?,
-            None => write_default_config(&data_dir)?,
+            None => default_config::write(&data_dir)?,
         };
         certificates::renew_in(&layout::certificates_dir(&data_dir))?;
         tokio::spawn(certificates::keep_renewed(layout::certificates_dir(
@@ -279,18 +279,4 @@ fn still_runs(member: &Member) -> bool {
     let command = fs::read(format!("/proc/{}/cmdline", member.pid)).unwrap_or_default();
     let flag = format!("--id={}", member.id);
     member.pid != 0 && command.split(|b| *b == 0).any(|arg| arg == flag.as_bytes())
-}
-
-/// Writes the default configuration and returns its path.
-fn write_default_config(data_dir: &Path) -> anyhow::Result<PathBuf> {
-    let node_exporter = std::net::TcpStream::connect_timeout(
-        &std::net::SocketAddr::from(([127, 0, 0, 1], 9100)),
-        Duration::from_millis(200),
-    );
-    let path = data_dir.join("prometheus.yml");
-    roster::replace(
-        &path,
-        &layout::default_config(data_dir, node_exporter.is_ok()),
-    )?;
-    Ok(path)
 }

@@ -12,18 +12,19 @@ import { Changes } from "./Changes";
 import { Groups, MEMBER } from "./Groups";
 import type { Job } from "./Overview";
 
-const EXAMPLE = `scrape_configs:
-  - job_name: node
+const EXAMPLE = `  - job_name: node
     static_configs:
-      - targets: ["127.0.0.1:9100"]`;
+      - targets: ["127.0.0.1:9100"]
+`;
 
 export function FirstSteps({ jobs }: { jobs: Job[] }) {
   const { data } = useLoad(String(now.value), async (signal) => {
-    const [state, series] = await Promise.all([
+    const [state, flags, series] = await Promise.all([
       get<ClusterState>("status/cluster", {}, signal),
+      get<Record<string, string>>("status/flags", {}, signal),
       numbers("sum(scrape_samples_post_metric_relabeling)", now.peek(), signal),
     ]);
-    return { members: state.data.members, series: series[0]?.value ?? 0 };
+    return { members: state.data.members, file: flags.data["config.file"], series: series[0]?.value ?? 0 };
   });
   const members = data?.members ?? [];
   const active = members.filter(({ state }) => state === "active");
@@ -61,7 +62,7 @@ export function FirstSteps({ jobs }: { jobs: Job[] }) {
               <b>Add a job</b>
               <Copy text={EXAMPLE}>Copy</Copy>
               <p>
-                to your <code>prometheus.yml</code>. Pleiades reads the same file as Prometheus.
+                Paste these lines below <code>scrape_configs</code> in <code>{data?.file ?? "prometheus.yml"}</code>. They scrape a node exporter on the same machine.
               </p>
               <pre>{EXAMPLE}</pre>
             </li>
