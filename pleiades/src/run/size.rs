@@ -1,6 +1,6 @@
 //! `pleiades size`: estimates the pods, CPU time, memory and volumes of a cluster.
 //!
-//! `docs/guides/scale.md` names the benchmark from which each constant follows.
+//! `docs/internals/benchmarks.md` names the benchmark from which each constant follows.
 use std::num::NonZeroUsize;
 
 use clap::{Args, value_parser};
