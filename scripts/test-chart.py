@@ -401,6 +401,8 @@ def test_all_values() -> None:
     del values["alertmanager"]["existingSecret"], values["dashboards"]["namespace"], values["grafana"]["replicas"]
     run("kubectl create namespace all-values")
     run("kubectl create priorityclass monitoring")
+    # The pod of `helm test` is admitted only if its service account exists, and a dry run creates none.
+    run("kubectl -n all-values create serviceaccount metrics-test")
     until("the namespace has its service account", lambda: "default" in run("kubectl -n all-values get serviceaccounts"))
     objects = run(f"{HELM} template metrics {CHART} -n all-values -f -", json.dumps(values))
     result = attempt("kubectl apply --server-side --dry-run=server --validate=strict -f -", objects)
