@@ -100,6 +100,8 @@ pub(crate) struct Cluster {
     now: Duration,
     /// Whether the ingesters are in different zones.
     pub(crate) has_zones: bool,
+    /// Whether ingesters and rulers get a new IP address at each start, and advertise it.
+    has_ips: bool,
     machines: BTreeMap<Host, Machine>,
 }
 
@@ -108,6 +110,7 @@ impl Cluster {
     pub(crate) fn start(
         seed: u64,
         has_zones: bool,
+        has_ips: bool,
         trace: &Trace,
         user: User,
         teams: Option<Workload>,
@@ -123,6 +126,7 @@ impl Cluster {
             teams,
             now: Duration::ZERO,
             has_zones,
+            has_ips,
             machines: BTreeMap::new(),
         };
         let discoverers = (0..N_DISCOVERERS).map(Host::Discoverer);
@@ -237,7 +241,7 @@ impl Cluster {
         let store: Arc<dyn Store> = Arc::new(machine.store.clone());
         let now = EPOCH + Millis::from(self.now) + machine.skew;
         let network = self.network.of(host);
-        if matches!(host, Host::Ingester(_) | Host::Ruler(_)) {
+        if self.has_ips && matches!(host, Host::Ingester(_) | Host::Ruler(_)) {
             machine.flags.ip = Some(self.network.renumber(host));
         }
         let (flags, error) = (machine.flags, Arc::clone(&machine.clock_error));

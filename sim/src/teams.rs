@@ -57,6 +57,7 @@ pub fn run_teams(seed: u64) -> Outcome {
         let cluster = Cluster::start(
             seed,
             seed % 2 == 1,
+            true,
             &trace,
             user.clone(),
             Some(workload.clone()),
