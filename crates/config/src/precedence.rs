@@ -18,7 +18,9 @@ pub(crate) enum Precedence {
 impl Precedence {
     /// Returns the precedence of the rule file `text`.
     pub(crate) fn of(text: &str) -> Self {
-        match text.lines().next().map(str::trim_end) {
+        // Formatters put a document marker before the first line.
+        let mut lines = text.split(['\n', '\r']).map(str::trim_end);
+        match lines.find(|line| !["", "---"].contains(line)) {
             Some("# pleiades:fallback") => Self::Fallback,
             Some("# pleiades:override") => Self::Override,
             _ => Self::Ordinary,
@@ -70,7 +72,7 @@ mod tests {
                 file("/fallback", "# pleiades:fallback\n", "ABCDE", ""),
                 file("/own", "", "AF", ""),
                 file("/other", "", "AAG", ""),
-                file("/override", "# pleiades:override \r\n", "BFH", ""),
+                file("/override", "---\r\n# pleiades:override \r", "BFH", ""),
             ]),
             generated: BTreeMap::from([
                 file("rules/stack", "", "CH", ""),
