@@ -22,7 +22,7 @@ pub(crate) fn parse(bundle: &ConfigBundle) -> Result<Config, LoadError> {
     cluster::read_config(&parser_input(bundle))
 }
 
-/// Returns the names of metrics and labels that a committed configuration allows.
+/// Returns the `metric_name_validation_scheme` of a committed configuration.
 pub(crate) fn names(bundle: &ConfigBundle) -> NameValidation {
     let main = Bundle {
         path: PathBuf::from(&bundle.path),

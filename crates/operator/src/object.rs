@@ -75,7 +75,7 @@ impl Kind {
     }
 }
 
-/// The objects of a cluster, and what the committed configuration means for them.
+/// The objects of a cluster, and the parts of the committed configuration that their validation needs.
 #[derive(Clone, Debug, Default)]
 pub struct Objects {
     /// Custom resources as the API returns them.
@@ -84,7 +84,7 @@ pub struct Objects {
     pub namespaces: BTreeMap<String, BTreeMap<String, String>>,
     /// The versions that take the place of invalid objects.
     pub last_valid: Sources,
-    /// The names of metrics and labels that `prometheus.yml` allows.
+    /// The `metric_name_validation_scheme` of `prometheus.yml`.
     pub names: NameValidation,
 }
 

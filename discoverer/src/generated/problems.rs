@@ -28,7 +28,7 @@ pub(crate) struct Problems {
     pub(crate) manifest: Option<String>,
     /// Why sections of a valid manifest have no effect.
     pub(crate) sections: Vec<String>,
-    /// The needed kinds that cannot be listed.
+    /// The kinds that the manifest needs and that the API server refuses to list.
     pub(crate) refusals: Vec<(&'static str, Refusal)>,
     /// Whether the API server fails to return a Secret or ConfigMap, so that nothing is generated.
     pub(crate) are_values_failing: bool,

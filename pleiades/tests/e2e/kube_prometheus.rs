@@ -244,7 +244,7 @@ async fn the_objects_of_kube_prometheus_work_and_a_typo_ends_no_alert() {
     let events = events.await.unwrap();
     assert!(events.contains("unclosed left parenthesis"), "{events}");
 
-    // Each notification says that the same alert goes on.
+    // Watchdog neither started over nor was resolved: its start is unchanged, and its end only moves forward.
     let mut ended = String::new();
     for alert in received(&pages, "Watchdog", n_before + 1).await {
         assert_eq!(alert["startsAt"], first["startsAt"]);

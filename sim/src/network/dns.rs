@@ -18,7 +18,7 @@ const SUBNET: u32 = 10 << 24;
 /// The names and addresses of all hosts. A host that was never renumbered has only a name, which always resolves.
 #[derive(Default)]
 pub(super) struct Dns {
-    /// While this is set, a new address takes between so many seconds and [`LONGEST_DELAY`] to reach each host.
+    /// The minimum number of seconds until a host resolves a new address; the maximum is [`LONGEST_DELAY`]. `None` means no delay.
     pub(super) shortest_delay: Option<u64>,
     records: BTreeMap<Host, Record>,
     n_addresses: u32,
