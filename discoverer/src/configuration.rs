@@ -3,6 +3,7 @@
 //! Every discoverer watches its own copy of the files, and only the leader commits. A follower remembers that its files
 //! changed and commits them if it becomes the leader before the group has them. No change is lost when leadership
 //! changes, and a new leader does not fall back to an old copy on its disk.
+mod public_error;
 mod settling;
 mod teams;
 
@@ -85,6 +86,8 @@ pub(crate) struct Reloader {
     pub(crate) group: Group,
     pub(crate) leases: LeaseTable,
     pub(crate) metrics: Arc<Metrics>,
+    /// Why the files were rejected when they were last read, without secrets.
+    pub(crate) last_error: Arc<Mutex<Option<String>>>,
     /// The teams file with which this process has started, until the group has decided about it.
     pub(crate) teams_of_start: watch::Sender<Option<proto::v1::TeamsFile>>,
 }
@@ -135,7 +138,7 @@ impl Reloader {
     /// Reads and commits the files. Returns the version of the configuration in use.
     pub(crate) async fn reload(&self) -> Result<u64, ReloadError> {
         let loaded = self.source.load(None).await;
-        self.metrics.reloaded(loaded.is_ok());
+        self.record(loaded.as_ref().err());
         if loaded.is_err()
             && let Some(bundle) = self.with_teams(self.source.valid_teams().await.as_ref())
         {
@@ -144,11 +147,17 @@ impl Reloader {
         self.commit(loaded?).await
     }
 
+    /// Records the outcome of a reload.
+    fn record(&self, error: Option<&ConfigurationError>) {
+        *self.last_error.lock() = error.map(public_error::text);
+        self.metrics.reloaded(error.is_none());
+    }
+
     async fn commit(&self, bundle: ConfigBundle) -> Result<u64, ReloadError> {
         if let Some(file) = &bundle.teams {
             let checked = teams::check_members(file, &self.group.current(), &self.leases);
-            if let Err(ReloadError::Invalid(_)) = checked {
-                self.metrics.reloaded(false);
+            if let Err(ReloadError::Invalid(error)) = &checked {
+                self.record(Some(error));
             }
             checked?;
             teams::warn_of_doubts(file);
@@ -200,7 +209,7 @@ impl Reloader {
                     self.follow_teams(&mut teams, loaded.teams.clone()).await;
                     if previous.is_none() || !reported_error.is_empty() {
                         // Set even if there is nothing to commit, since the files are valid.
-                        self.metrics.reloaded(true);
+                        self.record(None);
                     }
                     let was_invalid = !std::mem::take(&mut reported_error).is_empty();
                     if pending && was_invalid
@@ -217,7 +226,7 @@ impl Reloader {
                     let text = Chain(&error).to_string();
                     if text != reported_error {
                         error!(error = %text, "configuration rejected");
-                        self.metrics.reloaded(false);
+                        self.record(Some(&error));
                         reported_error = text;
                     }
                     let alone = self
@@ -237,7 +246,7 @@ impl Reloader {
                 if pending && leads && read_at >= settled_at && reported_error.is_empty() {
                     match self.commit(previous.clone()).await {
                         Ok(_) => {
-                            self.metrics.reloaded(true);
+                            self.record(None);
                             pending = false;
                         }
                         Err(ReloadError::Invalid(error)) => {

@@ -161,6 +161,7 @@ pub fn run(
         let leases = LeaseTable::new();
         let reloader = Reloader {
             teams_of_start: watch::Sender::new(config_source.valid_teams().await),
+            last_error: Arc::default(),
             source: config_source,
             group: group.clone(),
             leases: leases.clone(),

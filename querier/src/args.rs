@@ -37,6 +37,9 @@ pub struct ApiArgs {
         default_value = ""
     )]
     pub web_external_url: web::ExternalUrl,
+    /// A notice for every page of the web UI, by which `pleiades demo` marks its data.
+    #[arg(long = "web.notice", hide = true)]
+    web_notice: Option<String>,
     /// Reload the configuration on POST /-/reload, and stop on POST /-/quit.
     #[arg(long = "web.enable-lifecycle", env = "PLEIADES_WEB_ENABLE_LIFECYCLE")]
     web_enable_lifecycle: bool,
@@ -114,6 +117,7 @@ impl ApiArgs {
             push,
             limits: self.limits,
             enable_search: features.has(Feature::SearchApi),
+            notice: self.web_notice,
             enable_lifecycle: self.web_enable_lifecycle,
             enable_remote_write_receiver: self.web_enable_remote_write_receiver,
             enable_admin_api: self.web_enable_admin_api,

@@ -151,7 +151,7 @@ pub fn run(
                 &engine,
                 membership.clone(),
                 Arc::clone(&guard),
-                settings.limits.subscribers,
+                &settings,
             ),
             replays: api::Replays::default(),
             remote_reads: query::TeamPlaces::new(match settings.limits.concurrent_reads {

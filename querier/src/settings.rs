@@ -9,6 +9,8 @@ use model::Millis;
 pub struct Settings {
     /// Name, addresses and discoverers.
     pub member: MemberSettings,
+    /// A notification that is always active.
+    pub notice: Option<String>,
     /// Whether `POST /-/reload` is enabled.
     pub enable_lifecycle: bool,
     /// Whether remote write is accepted.

@@ -483,6 +483,7 @@ pub(crate) fn ingester_settings(host: Host) -> ingester::Settings {
 pub(crate) fn querier_settings(host: Host) -> querier::Settings {
     querier::Settings {
         member: member(host, Role::Querier),
+        notice: None,
         enable_lifecycle: false,
         enable_remote_write_receiver: true,
         enable_admin_api: true,

@@ -52,13 +52,14 @@ pub struct Membership {
 }
 
 /// A renewal of the lease.
-#[derive(Clone, Copy, Debug)]
+#[derive(Debug)]
 struct Renewal {
     /// When the heartbeat was sent.
     sent_at: Instant,
     /// The version of the cluster's state when the leader received it.
     version: u64,
     has_reload_failed: Option<bool>,
+    reload_error: Option<String>,
 }
 
 impl Membership {
@@ -67,8 +68,14 @@ impl Membership {
         let of_leader = self
             .renewed
             .borrow()
+            .as_ref()
             .and_then(|renewal| renewal.has_reload_failed);
         of_leader.unwrap_or_else(|| self.cluster().borrow().has_reload_failed)
+    }
+
+    /// Returns why the leader's last reload has failed. Only queriers know.
+    pub fn reload_error(&self) -> Option<String> {
+        self.renewed.borrow().as_ref()?.reload_error.clone()
     }
 
     /// Starts the tasks that join the cluster, renew the lease with the current `load`, and follow the cluster's state.
@@ -163,13 +170,16 @@ impl Membership {
 
     /// Returns true while the lease is valid: the leader received a heartbeat less than [`LEASE`] ago.
     pub fn is_leased(&self) -> bool {
-        let renewed = *self.renewed.borrow();
-        renewed.is_some_and(|renewal| renewal.sent_at.elapsed() < LEASE)
+        let renewed = self.renewed.borrow();
+        renewed
+            .as_ref()
+            .is_some_and(|renewal| renewal.sent_at.elapsed() < LEASE)
     }
 
     /// Returns the time of the last heartbeat, if `cluster` includes all changes up to this time.
     pub fn confirmed(&self, cluster: &Cluster) -> Option<Instant> {
-        let renewed = (*self.renewed.borrow())?;
+        let renewed = self.renewed.borrow();
+        let renewed = renewed.as_ref()?;
         (cluster.version >= renewed.version).then_some(renewed.sent_at)
     }
 

@@ -148,6 +148,9 @@ impl Service {
             team_series: team_series.flatten(),
             has_left: false,
             has_reload_failed: Some(self.reloader.metrics.has_reload_failed()),
+            reload_error: member
+                .filter(|member| member.role == Role::Querier)
+                .and_then(|_| self.reloader.last_error.lock().clone()),
             majority_time_millis: majority.map(|offset| (time + offset).as_millis()),
             version: if has_lease { state.version } else { u64::MAX },
         })

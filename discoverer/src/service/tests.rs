@@ -84,6 +84,7 @@ impl Fixture {
             id: String::new(),
             reloader: Reloader {
                 teams_of_start: Default::default(),
+                last_error: Arc::default(),
                 source,
                 leases: leases.clone(),
                 group: group.clone(),

@@ -181,6 +181,14 @@ async fn a_reload_turns_on_traces_and_the_query_log_and_its_failure_is_a_notific
             )
         })
         .await;
+        let reason = notice.map(|_| {
+            format!(
+                "{}: line 1: field a not found in type config.plain",
+                config.display()
+            )
+        });
+        let status = api.data("/api/v1/status/config").await.unwrap();
+        assert_eq!(status["reloadError"].as_str(), reason.as_deref());
     }
     until("a query is traced", async || {
         api.value("vector(7)").await?;

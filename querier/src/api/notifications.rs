@@ -16,7 +16,7 @@ use runtime::Tasks;
 use tokio::sync::{Semaphore, watch};
 
 use super::{Api, Reply};
-use crate::{access::Guard, json::Json, query::Engine, times::rfc3339};
+use crate::{Settings, access::Guard, json::Json, query::Engine, times::rfc3339};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Clients know the notices by Prometheus' texts.
@@ -32,6 +32,7 @@ pub(crate) struct Notifications {
     /// Closed at shutdown.
     active: watch::Receiver<Notices>,
     subscribers: Arc<Semaphore>,
+    membership: Membership,
 }
 
 impl Notifications {
@@ -40,15 +41,18 @@ impl Notifications {
         engine: &Engine,
         membership: Membership,
         guard: Arc<Guard>,
-        max_subscribers: usize,
+        settings: &Settings,
     ) -> Self {
         let (sender, active) = watch::channel(Notices::new());
         let engine = engine.clone();
+        let member = membership.clone();
+        let notice = settings.notice.clone();
         tasks.spawn_until_stopped("notifications", async move {
             loop {
                 tokio::time::sleep(CHECK_INTERVAL).await;
                 let own = [
-                    membership.has_reload_failed().then_some(RELOAD_FAILED),
+                    notice.as_deref(),
+                    member.has_reload_failed().then_some(RELOAD_FAILED),
                     guard.header_ignored_at().map(|_| HEADER_IGNORED),
                 ];
                 let configuration = engine.configuration();
@@ -64,8 +68,13 @@ impl Notifications {
         });
         Self {
             active,
-            subscribers: Arc::new(Semaphore::new(max_subscribers)),
+            subscribers: Arc::new(Semaphore::new(settings.limits.subscribers)),
+            membership,
         }
+    }
+
+    pub(super) fn reload_error(&self) -> Option<String> {
+        self.membership.reload_error()
     }
 
     pub(super) fn has_reload_failed(&self) -> bool {

@@ -56,6 +56,9 @@ pub(super) async fn config(State(api): State<Arc<Api>>) -> Reply {
     let configuration = api.engine.configuration();
     Reply::object(|fields| {
         fields.string("yaml", &configuration.text);
+        if let Some(reason) = api.notifications.reload_error() {
+            fields.string("reloadError", &reason);
+        }
     })
 }
 

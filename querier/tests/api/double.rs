@@ -142,6 +142,7 @@ impl Setup {
 
         let settings = Settings {
             member: MemberSettings::in_process("querier", v1::Role::Querier, "discoverer.inside:1"),
+            notice: None,
             enable_lifecycle: self.lifecycle,
             enable_remote_write_receiver: self.remote_write,
             enable_admin_api: self.admin,

@@ -95,6 +95,7 @@ impl Holder {
                             sent_at,
                             version,
                             has_reload_failed: answer.has_reload_failed,
+                            reload_error: answer.reload_error,
                         }));
                     }
                     Err(status) if status.code() == Code::NotFound => break,

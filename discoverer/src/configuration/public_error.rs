@@ -1,0 +1,94 @@
+//! The reason of a failed reload as the API shows it. The log has the whole message.
+//!
+//! A file that does not parse cannot tell which of its values are secrets, so the reason quotes none of them.
+use config::{Error, LoadError};
+
+use super::ConfigurationError;
+
+const HIDDEN: &str = "<hidden>";
+/// The reason travels with each heartbeat of a querier.
+const MAX_BYTES: usize = 2000;
+
+pub(super) fn text(error: &ConfigurationError) -> String {
+    let mut text = match error {
+        ConfigurationError::Load(
+            LoadError::Main { path, cause } | LoadError::ScrapeFile { path, cause },
+        ) => {
+            let located = |line: usize, message: &str| {
+                format!("{path}: line {line}: {}", without_values(message))
+            };
+            match cause {
+                Error::Syntax { line, message } | Error::Invalid { line, message } => {
+                    located(*line, message)
+                }
+                Error::Fields(all) => {
+                    Vec::from_iter(all.iter().map(|one| located(one.line, &one.message))).join("\n")
+                }
+            }
+        }
+        ConfigurationError::Teams { path, cause } => format!("{path}: {}", without_values(cause)),
+        // The API shows rules and the names of jobs anyway.
+        ConfigurationError::Load(LoadError::Read { .. } | LoadError::Rules { .. })
+        | ConfigurationError::Unsupported { .. } => error.to_string(),
+    };
+    if text.len() > MAX_BYTES {
+        text.truncate(text.floor_char_boundary(MAX_BYTES));
+        text.push('…');
+    }
+    text
+}
+
+/// Hides all that `message` quotes, and an unknown field that may be a value, as in `{password:abc}`.
+fn without_values(message: &str) -> String {
+    const QUOTES: [char; 2] = ['"', '`'];
+    let mut message = message.to_owned();
+    if let Some((before, rest)) = message.split_once("field ")
+        && let Some((name, after)) = rest.rsplit_once(" not found in ")
+        && !name.chars().all(|c| c.is_ascii_lowercase() || c == '_')
+    {
+        message = format!("{before}field {HIDDEN} not found in {after}");
+    }
+    if let (Some(first), Some(last)) = (message.find(QUOTES), message.rfind(QUOTES)) {
+        message.replace_range(first..=last, HIDDEN);
+    }
+    message
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn reason(file: &str) -> String {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("p.yml");
+        std::fs::write(&path, file).unwrap();
+        let error = config::Bundle::load(&path).unwrap_err();
+        text(&error.into()).replace(path.to_str().unwrap(), "p.yml")
+    }
+
+    #[test]
+    fn a_reason_has_file_line_and_field() {
+        assert_eq!(
+            reason("global: {}\nscrape_config: []"),
+            "p.yml: line 2: field scrape_config not found in type config.plain"
+        );
+    }
+
+    #[test]
+    fn a_misplaced_secret_is_not_quoted() {
+        for setting in [
+            "basic_auth: s3cr3t",
+            "basic_auth: 'a`s3cr3t'",
+            "basic_auth: {password:s3cr3t}",
+            "basic_auth: {password: a,s3cr3t}",
+            "basic_auth: {password: *s3cr3t}",
+            "basic_auth: {password: !a!s3cr3t}",
+            "http_sd_configs: [{url: '://u:s3cr3t@a'}]",
+            "static_configs: [{targets: ['http://u:s3cr3t@a/']}]",
+        ] {
+            let reason = reason(&format!("scrape_configs:\n- job_name: a\n  {setting}\n"));
+            assert!(reason.starts_with("p.yml: line "), "{reason}");
+            assert!(!reason.contains("s3cr3t"), "{reason}");
+        }
+    }
+}
