@@ -1,5 +1,5 @@
 //! Reads the resource usage of a process from `/proc`.
-use std::{fs, io, path::Path};
+use std::{collections::HashMap, ffi::OsString, fs, io, path::Path};
 
 use anyhow::Context as _;
 
@@ -44,6 +44,34 @@ impl Usage {
             peak_rss_bytes: field(status, "VmHWM:")? << 10,
             written_bytes: field(io, "write_bytes:")?,
         })
+    }
+}
+
+/// The nanoseconds for which each thread of some processes has run. [`Usage`] is too coarse for work of a few milliseconds.
+pub(super) struct ThreadTimes(HashMap<OsString, u64>);
+
+impl ThreadTimes {
+    pub(super) fn of(pids: &[u32]) -> anyhow::Result<Self> {
+        let mut times = HashMap::new();
+        for pid in pids {
+            for thread in fs::read_dir(format!("/proc/{pid}/task"))?.flatten() {
+                // An idle thread may end meanwhile.
+                if let Ok(text) = fs::read_to_string(thread.path().join("schedstat")) {
+                    times.insert(
+                        thread.file_name(),
+                        text.split(' ').next().unwrap_or_default().parse()?,
+                    );
+                }
+            }
+        }
+        anyhow::ensure!(!times.is_empty(), "this kernel has no /proc/PID/schedstat");
+        Ok(Self(times))
+    }
+
+    /// Returns the CPU time since `earlier`, without that of threads that have ended.
+    pub(super) fn millis_since(&self, earlier: &Self) -> f64 {
+        let gain = |(thread, nanos): (&OsString, &u64)| nanos - earlier.0.get(thread).unwrap_or(&0);
+        self.0.iter().map(gain).sum::<u64>() as f64 / 1e6
     }
 }
 

@@ -7,6 +7,7 @@ mod aged;
 mod cluster;
 mod equality;
 mod exporters;
+mod grafana;
 mod page;
 mod report;
 mod server;

@@ -48,7 +48,7 @@ pub(super) struct AgeArgs {
     #[arg(long, value_parser = duration)]
     pub(super) age: Option<Millis>,
     /// How the systems get the history. VictoriaMetrics always gets it by remote write.
-    #[arg(long, value_enum, default_value = "imported", requires = "age")]
+    #[arg(long, value_enum, default_value = "scraped", requires = "age")]
     history: Route,
     /// The interval between the samples of the history, from 1s to 5m. The default is --interval.
     #[arg(long, value_parser = duration, requires = "age")]
@@ -56,7 +56,7 @@ pub(super) struct AgeArgs {
     /// How long a system must be idle until its work on the history counts as done. Sealing begins after up to 15s.
     #[arg(long, default_value = "20s", value_parser = duration, requires = "age")]
     settle: Millis,
-    /// The number of times that each dashboard is timed over each range.
+    /// The number of times that each dashboard is loaded and refreshed over each range.
     #[arg(long, default_value = "3", requires = "age")]
     repeat: NonZeroU32,
 }
@@ -125,10 +125,9 @@ pub(super) async fn run(
     let (costs, live_end) = live::measure(trial, &delivery, &systems, end, until).await?;
     print_line(&table(servers, &costs).to_string());
 
-    // The comparison also fills the caches of all systems.
-    let past = dashboards::screens(trial, age, interval, end)?;
+    let past = dashboards::screens(trial, age, interval, end);
     let comparison = Comparison::of(&systems, &past).await?;
-    let current = dashboards::screens(trial, age, interval, live_end)?;
+    let current = dashboards::screens(trial, age, interval, live_end);
     let costs = dashboards::measure(&systems, &current, args.repeat).await;
     print_line(&table(servers, &costs).to_string());
     comparison.report()

@@ -71,12 +71,12 @@ async fn compare_all(
         queries.extend(texts.map(|text| Query::instant(text, end.as_seconds())));
     }
     for dashboard in &workload.dashboards {
-        let (texts, end, range) = (
-            dashboard.queries(CLUSTER, end, View::LAST_HOUR)?,
-            end.as_seconds(),
-            Some((SPAN, INTERVAL)),
-        );
-        queries.extend(texts.into_iter().map(|text| Query { text, end, range }));
+        let panels = dashboard.queries(CLUSTER, end, View::LAST_HOUR, end)?;
+        queries.extend(panels.into_iter().map(|panel| Query {
+            end: end.as_seconds(),
+            range: Some((SPAN, INTERVAL)),
+            ..panel
+        }));
     }
     let n_up = prometheus
         .client

@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use super::{
     cluster::Cluster,
+    grafana::{Cache, load},
     report::Costs,
     server::{Exporters, n_targets},
     view::View,
@@ -75,19 +76,10 @@ impl Trial<'_> {
         .await?;
         for dashboard in &self.workload.dashboards {
             let (at, mut loads) = (now(), vec![Vec::new(); systems.len()]);
-            let queries = dashboard.queries(self.cluster, at, View::LAST_HOUR)?;
-            // Each load has other steps, so that no cache of results helps.
-            for shift in 0..N_LOADS {
+            let queries = dashboard.queries(self.cluster, at, View::LAST_HOUR, at)?;
+            for _ in 0..N_LOADS {
                 for (system, loads) in systems.iter().zip(&mut loads) {
-                    loads.push(
-                        load(
-                            &system.client,
-                            &queries,
-                            View::LAST_HOUR,
-                            at.as_seconds().floor() - f64::from(shift),
-                        )
-                        .await?,
-                    );
+                    loads.push(load(system, &queries, Cache::Bypassed).await?.wall_millis);
                 }
             }
             for (costs, loads) in costs.iter_mut().zip(loads) {
@@ -153,22 +145,6 @@ impl Trial<'_> {
             .map(|(name, cost)| (name.to_owned(), cost)),
         ))
     }
-}
-
-/// Returns the milliseconds that the `queries` of a dashboard take, one after the other.
-pub(super) async fn load(
-    client: &Api,
-    queries: &[String],
-    view: View,
-    end: f64,
-) -> anyhow::Result<f64> {
-    let begun = Instant::now();
-    for text in queries {
-        let query = view.query(text, end);
-        let body = client.body(&query.path_and_query()).await;
-        body.with_context(|| format!("query {query}"))?;
-    }
-    Ok(begun.elapsed().as_secs_f64() * 1e3)
 }
 
 /// Returns the rule groups of a system.

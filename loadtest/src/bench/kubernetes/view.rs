@@ -1,5 +1,4 @@
 //! The time range of a dashboard, and the durations that Grafana derives from it.
-use harness::Query;
 use model::Millis;
 
 /// The width of a panel in pixels, which limits its number of steps.
@@ -9,41 +8,31 @@ const ROUND_STEPS: [i64; 14] = [
     5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 21_600, 43_200,
 ];
 
-/// The values of `$__range`, `$__interval` and `$__rate_interval`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+/// The range of a dashboard, and the scrape interval of its data source.
+#[derive(Clone, Copy, Debug)]
 pub(super) struct View {
     pub(super) span: Millis,
-    pub(super) step: Millis,
-    pub(super) rate_interval: Millis,
+    pub(super) scrape_interval: Millis,
 }
 
 impl View {
     pub(super) const LAST_HOUR: Self = Self {
         span: Millis::from_seconds(3600),
-        step: Millis::from_seconds(30),
-        rate_interval: Millis::from_seconds(120),
+        scrape_interval: Millis::from_seconds(30),
     };
 
-    pub(super) fn new(span: Millis, scrape_interval: Millis) -> Self {
-        let least = Millis::new(span.as_millis() / MAX_STEPS).max(scrape_interval);
+    /// Returns `$__interval` for a panel with the minimum interval `min_step`.
+    pub(super) fn step(self, min_step: Millis) -> Millis {
+        let least = Millis::new(self.span.as_millis() / MAX_STEPS)
+            .max(self.scrape_interval)
+            .max(min_step);
         let mut steps = ROUND_STEPS.into_iter().map(Millis::from_seconds);
-        let step = steps.find(|step| *step >= least).unwrap_or(least);
-        let rate_interval =
-            Millis::new(4 * scrape_interval.as_millis()).max(step + scrape_interval);
-        Self {
-            span,
-            step,
-            rate_interval,
-        }
+        steps.find(|step| *step >= least).unwrap_or(least)
     }
 
-    /// Returns the range query of a panel that ends at the Unix time `end`.
-    pub(super) fn query(self, text: &str, end: f64) -> Query {
-        Query {
-            text: text.to_owned(),
-            end,
-            range: Some((self.span, self.step)),
-        }
+    /// Returns `$__rate_interval` for a panel with `step`.
+    pub(super) fn rate_interval(self, step: Millis) -> Millis {
+        Millis::new(4 * self.scrape_interval.as_millis()).max(step + self.scrape_interval)
     }
 }
 
@@ -53,10 +42,17 @@ mod tests {
 
     #[test]
     fn steps_grow_with_the_range() {
-        let view =
-            |hours: i64| View::new(Millis::from_seconds(hours * 3600), Millis::from_seconds(30));
-        assert_eq!(view(1), View::LAST_HOUR);
-        assert_eq!(view(24).step, Millis::from_seconds(120));
-        assert_eq!(view(72).rate_interval, Millis::from_seconds(330));
+        let seconds = |hours: i64| {
+            let view = View {
+                span: Millis::from_seconds(hours * 3600),
+                ..View::LAST_HOUR
+            };
+            let step = view.step(Millis::ZERO);
+            [step, view.rate_interval(step)].map(Millis::as_seconds)
+        };
+        assert_eq!(
+            [1, 24, 72].map(seconds),
+            [[30.0, 120.0], [120.0, 150.0], [300.0, 330.0]]
+        );
     }
 }

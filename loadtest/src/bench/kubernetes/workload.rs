@@ -6,7 +6,8 @@ use std::{
 };
 
 use anyhow::{Context as _, bail, ensure};
-use model::{Timestamp, format_duration};
+use harness::Query;
+use model::{Millis, Timestamp, format_duration, parse_duration};
 use serde_json::Value;
 
 use super::{cluster::Cluster, server::CLUSTER_NAME, view::View};
@@ -48,8 +49,16 @@ pub(super) struct Workload {
 
 pub(super) struct Dashboard {
     pub(super) name: String,
-    /// The queries of its panels, with Grafana's variables.
-    templates: Vec<String>,
+    templates: Vec<Template>,
+}
+
+/// A query of a panel.
+struct Template {
+    /// The expression, with Grafana's variables.
+    text: String,
+    /// Tables and stats mostly ask only for the end of the range.
+    is_instant: bool,
+    min_step: Millis,
 }
 
 #[derive(serde::Deserialize)]
@@ -156,10 +165,13 @@ impl Dashboard {
 
     fn parse(name: &str, json: &str) -> anyhow::Result<Self> {
         let mut templates = Vec::new();
-        find_queries(&serde_json::from_str(json)?, &mut templates);
+        find_queries(&serde_json::from_str(json)?, Millis::ZERO, &mut templates);
         ensure!(!templates.is_empty(), "it has no query");
         for template in &templates {
-            fill(template, &variables(View::LAST_HOUR, "", "", ""))?;
+            fill(
+                &template.text,
+                &variables(View::LAST_HOUR, Millis::ZERO, "", "", ""),
+            )?;
         }
         Ok(Self {
             name: name.to_owned(),
@@ -167,37 +179,47 @@ impl Dashboard {
         })
     }
 
-    /// Returns the queries for the oldest pod of the first node at `at`.
+    /// Returns the queries that Grafana sends at the time `end`, for the oldest pod that the first node has at `at`.
     pub(super) fn queries(
         &self,
         cluster: Cluster,
         at: Timestamp,
         view: View,
-    ) -> anyhow::Result<Vec<String>> {
+        end: Timestamp,
+    ) -> anyhow::Result<Vec<Query>> {
         let pod = cluster.pods(0, at).min_by_key(|pod| pod.life.start);
         let pod = pod.context("a node has no pods")?;
-        let variables = variables(
-            view,
-            &pod.deployment.namespace,
-            &pod.deployment.name,
-            &pod.name,
-        );
-        self.templates
-            .iter()
-            .map(|template| fill(template, &variables))
-            .collect()
+        let query = |template: &Template| {
+            let step = view.step(template.min_step);
+            let owner = &pod.deployment;
+            let text = fill(
+                &template.text,
+                &variables(view, step, &owner.namespace, &owner.name, &pod.name),
+            )?;
+            Ok(if template.is_instant {
+                Query::instant(text, end.as_seconds())
+            } else {
+                Query {
+                    text,
+                    end: end.floor(step).as_seconds(),
+                    range: Some((view.span, step)),
+                }
+            })
+        };
+        self.templates.iter().map(query).collect()
     }
 }
 
 /// Returns the names and values of the variables that dashboards may use.
 fn variables(
     view: View,
+    step: Millis,
     namespace: &str,
     workload: &str,
     pod: &str,
 ) -> [(&'static str, String); 10] {
     let [step, span, rate_interval] =
-        [view.step, view.span, view.rate_interval].map(format_duration);
+        [step, view.span, view.rate_interval(step)].map(format_duration);
     [
         ("__interval", step.as_str()),
         ("__range", &span),
@@ -236,19 +258,23 @@ fn fill(template: &str, variables: &[(&str, String)]) -> anyhow::Result<String> 
     Ok(text)
 }
 
-fn find_queries(json: &Value, found: &mut Vec<String>) {
-    match json {
-        Value::Array(items) => items.iter().for_each(|item| find_queries(item, found)),
-        Value::Object(fields) => {
-            found.extend(
-                fields
-                    .get("expr")
-                    .and_then(Value::as_str)
-                    .map(str::to_owned),
-            );
-            fields.values().for_each(|field| find_queries(field, found));
-        }
-        _ => {}
+/// Collects the queries in `json`, which is part of a panel with the minimum interval `min_step`.
+fn find_queries(json: &Value, min_step: Millis, found: &mut Vec<Template>) {
+    let own = json["interval"]
+        .as_str()
+        .and_then(|text| parse_duration(text).ok());
+    let min_step = own.unwrap_or(min_step);
+    found.extend(json["expr"].as_str().map(|text| Template {
+        text: text.to_owned(),
+        is_instant: json["instant"] == true,
+        min_step,
+    }));
+    let fields = json
+        .as_object()
+        .into_iter()
+        .flat_map(|fields| fields.values());
+    for inner in json.as_array().into_iter().flatten().chain(fields) {
+        find_queries(inner, min_step, found);
     }
 }
 
@@ -281,7 +307,7 @@ mod tests {
 
     #[test]
     fn variables_are_filled_and_unknown_ones_are_named() {
-        let variables = variables(View::LAST_HOUR, "n", "w", "p");
+        let variables = variables(View::LAST_HOUR, Millis::ZERO, "n", "w", "p");
         let filled = fill(
             r#"f(a{pod=~"${pod}x$"}[$__rate_interval], "$1")"#,
             &variables,
@@ -294,15 +320,31 @@ mod tests {
         );
     }
 
+    fn queries(dashboard: &Dashboard) -> Vec<Query> {
+        let cluster = Cluster::new(1, Millis::from_seconds(120));
+        let at = Timestamp::from_millis(7_290_000);
+        dashboard.queries(cluster, at, View::LAST_HOUR, at).unwrap()
+    }
+
+    #[test]
+    fn panels_are_sent_as_grafana_sends_them() {
+        let json = r#"{"panels": [{"interval": "1m", "targets": [{"expr": "a"}, {"expr": "b", "instant": true}]}]}"#;
+        let queries = queries(&Dashboard::parse("", json).unwrap());
+        assert_eq!(
+            Vec::from_iter(queries.iter().map(Query::path_and_query)),
+            [
+                "/api/v1/query_range?query=a&start=3660&end=7260&step=60",
+                "/api/v1/query?query=b&time=7290"
+            ]
+        );
+    }
+
     #[test]
     fn the_shipped_dashboards_give_valid_queries() {
         let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
         for file in SHIPPED_DASHBOARDS {
-            for template in Dashboard::load(&root.join(file)).unwrap().templates {
-                promql::parse(
-                    &fill(&template, &variables(View::LAST_HOUR, "n", "w", "p")).unwrap(),
-                )
-                .unwrap();
+            for query in queries(&Dashboard::load(&root.join(file)).unwrap()) {
+                promql::parse(&query.text).unwrap();
             }
         }
     }

@@ -59,7 +59,7 @@ impl<'s> Candidate<'s> {
             .map(drop)
     }
 
-    /// Starts the server without targets, rules and a cache of results, and waits until it is ready.
+    /// Starts the server without targets and rules, and waits until it is ready.
     pub(super) async fn start(&self) -> anyhow::Result<RunningSystem> {
         let kind = self.server.system();
         let retention = kind.retention_flag(self.retention_days);
@@ -74,7 +74,6 @@ impl<'s> Candidate<'s> {
             System::VictoriaMetrics => vec!["-search.latencyOffset=1s"],
         };
         flags.extend(kind.raised_limits());
-        flags.extend(kind.flag_against_cache());
         let receiver = match self.server {
             Server::Single(installed) => {
                 flags.push(&retention);

@@ -6,7 +6,7 @@ use serde_json::Value;
 
 use super::{candidate::RunningSystem, dashboards::Screen};
 use crate::{
-    bench::system::System,
+    bench::{kubernetes::grafana::Cache, system::System},
     compare::{EQUAL, verdict},
     print_line,
 };
@@ -35,26 +35,30 @@ pub(super) struct Comparison {
 }
 
 impl Comparison {
-    pub(super) async fn of(systems: &[RunningSystem], screens: &[Screen]) -> anyhow::Result<Self> {
+    pub(super) async fn of(
+        systems: &[RunningSystem],
+        screens: &[Screen<'_>],
+    ) -> anyhow::Result<Self> {
         let (references, others): (Vec<_>, Vec<_>) = systems
             .iter()
             .partition(|system| system.kind == System::Prometheus);
         let mut comparison = Self::default();
         for screen in screens {
-            for (text, number) in screen.queries.iter().zip(1..) {
-                let query = screen.view.query(text, screen.end);
+            for (query, number) in screen.queries(0)?.iter().zip(1..) {
+                let path = query.path_and_query() + Cache::Bypassed.parameters();
                 let expected = match references.first() {
-                    Some(prometheus) => prometheus.receiver.client.answer(&query).await?,
+                    Some(prometheus) => prometheus.receiver.client.get(&path).await?,
                     None => Value::Null,
                 };
                 for RunningSystem { kind, receiver } in &others {
-                    let answer = receiver.client.answer(&query).await?;
+                    let answer = receiver.client.get(&path).await?;
                     let outcome = judge(*kind, &answer, &expected);
                     if (*kind, outcome) == (System::Pleiades, Outcome::Different) {
                         let why = verdict(&answer, &expected);
-                        comparison
-                            .differences
-                            .push(format!("{}, {}, {text}: {why}", receiver.name, screen.name));
+                        comparison.differences.push(format!(
+                            "{}, {}, {query}: {why}",
+                            receiver.name, screen.name
+                        ));
                     }
                     let queries = comparison
                         .outcomes
@@ -125,6 +129,12 @@ fn judge(kind: System, answer: &Value, expected: &Value) -> Outcome {
 /// Returns whether a panel would draw nothing, or `None` if its query has failed.
 fn is_empty(answer: &Value) -> Option<bool> {
     let series = answer["data"]["result"].as_array()?.iter();
-    let mut points = series.filter_map(|one| one["values"].as_array()).flatten();
+    let mut points = series.flat_map(|one| {
+        one["values"]
+            .as_array()
+            .into_iter()
+            .flatten()
+            .chain(one.get("value"))
+    });
     Some(points.all(|point| point[1] == "NaN"))
 }
