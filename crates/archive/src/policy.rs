@@ -5,6 +5,8 @@ use model::{Labels, Matcher, Millis, format_duration, parse_duration};
 use serde::Deserialize;
 use xxhash_rust::xxh3::xxh3_64;
 
+const KEEP_FORMS: &str = "a duration such as 90d, or forever";
+
 /// How long series are kept.
 #[derive(Clone, Debug, Default)]
 pub struct Policy {
@@ -32,8 +34,8 @@ struct File {
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields)]
 struct FileRule {
-    r#match: String,
-    keep: String,
+    r#match: Option<String>,
+    keep: Option<String>,
 }
 
 impl Policy {
@@ -48,12 +50,15 @@ impl Policy {
         })?;
         let (file, mut rules) = (file.unwrap_or_default(), Vec::new());
         for (index, rule) in file.rules.into_iter().flatten().enumerate() {
+            let missing =
+                |field, advice| format!("rules[{index}].{field}: no value; write {advice}");
+            let selector = rule.r#match.ok_or_else(|| missing("match", "a selector"))?;
+            let keep = rule.keep.ok_or_else(|| missing("keep", KEEP_FORMS))?;
             rules.push(Rule {
-                matchers: promql::parse_selector(&rule.r#match)
+                matchers: promql::parse_selector(&selector)
                     .map_err(|error| format!("rules[{index}].match: {error}"))?,
-                keep: parse_keep(&rule.keep)
-                    .map_err(|why| format!("rules[{index}].keep: {why}"))?,
-                selector: rule.r#match,
+                keep: parse_keep(&keep).map_err(|why| format!("rules[{index}].keep: {why}"))?,
+                selector,
             });
         }
         let default = file.default.as_deref().map_or(Ok(None), parse_keep);
@@ -91,8 +96,7 @@ fn parse_keep(text: &str) -> Result<Option<Millis>, String> {
     if text == "forever" {
         return Ok(None);
     }
-    let keep = parse_duration(text)
-        .map_err(|error| format!("{error}; write a duration such as 90d, or forever"))?;
+    let keep = parse_duration(text).map_err(|error| format!("{error}; write {KEEP_FORMS}"))?;
     if keep < crate::DAY {
         return Err(format!(
             "{} is less than a day; `m` means minutes, so write months as days",
@@ -196,6 +200,8 @@ mod tests {
             "defaults: 90d",
             "rules: [{match: 'up{', keep: 1y}]",
             "rules:\n- match: up",
+            "rules:\n- match: up\n  keep:",
+            "rules:\n- match:\n  keep: 1y",
         ];
         let errors = files.map(|text| Policy::parse(text).unwrap_err());
         expect![[r#"
@@ -203,6 +209,8 @@ mod tests {
             default: unknown unit " days" in duration "90 days"; write a duration such as 90d, or forever
             unknown field `defaults`, expected one of default, rules at line 1, column 1
             rules[0].match: 1:4: parse error: unexpected end of input inside braces
-            missing field `keep` at line 2, column 3"#]].assert_eq(&errors.join("\n"));
+            rules[0].keep: no value; write a duration such as 90d, or forever
+            rules[0].keep: no value; write a duration such as 90d, or forever
+            rules[0].match: no value; write a selector"#]].assert_eq(&errors.join("\n"));
     }
 }
