@@ -102,6 +102,20 @@ enum Activity {
     Packing,
 }
 
+impl Activity {
+    const fn name(self) -> &'static str {
+        match self {
+            Self::Following => "following",
+            Self::Probing => "probing",
+            Self::Reading => "reading",
+            Self::Owning => "owning",
+            Self::Deleting => "deleting",
+            Self::Retention => "retention",
+            Self::Packing => "packing",
+        }
+    }
+}
+
 impl Archive {
     pub(crate) fn new(
         settings: ArchiveSettings,
@@ -223,7 +237,7 @@ impl Archive {
         let (mut errors, url) = (self.errors.lock(), &self.settings.shown_url());
         match outcome.map_err(|error| error.to_string()) {
             Ok(()) if errors.remove(&activity).is_some() => {
-                info!(url, ?activity, "the archive works again")
+                info!(url, activity = activity.name(), "the archive works again")
             }
             Ok(()) => {}
             Err(error) => {
@@ -231,7 +245,7 @@ impl Archive {
                 if errors.insert(activity, error.clone()).is_none() {
                     error!(
                         url,
-                        ?activity,
+                        activity = activity.name(),
                         error,
                         "the archive fails; scrapes go on, and the disks keep what it lacks"
                     );

@@ -147,7 +147,7 @@ impl Archive {
         self.metrics.written_packs.inc();
         self.metrics.written_samples.inc_by(receipt.samples);
         let (reason, has_holes) = (job.reason, !receipt.holes.within(job.time()).is_empty());
-        info!(pack = %file.name, ?reason, n_samples = receipt.samples, n_bytes = receipt.bytes, has_holes, seconds = began.elapsed().as_secs(), "pack written");
+        info!(pack = %file.name, %reason, n_samples = receipt.samples, n_bytes = receipt.bytes, has_holes, seconds = began.elapsed().as_secs(), "pack written");
         Ok(())
     }
 

@@ -90,7 +90,7 @@ impl Leaver {
         };
         let uncopied = leave.uncopied();
         if let Some((range, shards)) = uncopied.pieces().next_back() {
-            debug!(?range, ?shards, "others lack rows of this ingester");
+            debug!(start = %range.start, end = %range.end, n_shards = shards.len(), "others lack rows of this ingester");
         }
         uncopied.is_empty().then(|| leave.ended())
     }

@@ -5,7 +5,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-fn root() -> &'static Path {
+pub(crate) fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap()
 }
 
@@ -34,7 +34,7 @@ fn the_files_of_the_walks_define_their_functions() {
 }
 
 /// Returns the source files in or at `path`.
-fn sources(path: PathBuf) -> Vec<PathBuf> {
+pub(crate) fn sources(path: PathBuf) -> Vec<PathBuf> {
     match fs::read_dir(&path) {
         Ok(entries) => entries.flat_map(|e| sources(e.unwrap().path())).collect(),
         Err(_) => vec![path],
@@ -42,7 +42,7 @@ fn sources(path: PathBuf) -> Vec<PathBuf> {
 }
 
 /// Returns the lines of `file` without comments and tests.
-fn product_code(file: &Path) -> String {
+pub(crate) fn product_code(file: &Path) -> String {
     let source = fs::read_to_string(file).unwrap();
     let source = source.split("#[cfg(test)]\nmod tests {").next().unwrap();
     source

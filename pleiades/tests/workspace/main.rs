@@ -3,3 +3,4 @@ mod architecture;
 mod cluster;
 mod docs;
 mod floors;
+mod logs;

@@ -22,6 +22,18 @@ pub enum Reason {
     Retention,
 }
 
+impl std::fmt::Display for Reason {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(match self {
+            Self::Hour => "an hour has ended",
+            Self::Disks => "disks have further samples",
+            Self::Joining => "a day needs one pack",
+            Self::Deletion => "series were deleted",
+            Self::Retention => "series have expired",
+        })
+    }
+}
+
 /// A pack to write.
 #[derive(Clone, Debug)]
 pub struct Job {

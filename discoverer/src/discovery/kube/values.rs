@@ -74,7 +74,11 @@ impl Values {
                 Err(kube::Error::Api(status)) if status.code == 403 => {
                     let (store, namespace, name) = &object;
                     if !self.denied.contains(&object) {
-                        warn!(?store, %namespace, %name, error = %status.message, "access to value denied");
+                        let store = match store {
+                            Store::Secret => "Secret",
+                            Store::ConfigMap => "ConfigMap",
+                        };
+                        warn!(store, %namespace, %name, error = %status.message, "access to value denied");
                     }
                     self.denied.insert(object);
                     BTreeMap::new()
