@@ -146,10 +146,21 @@ fn document_metrics(role: &str, page: &str, rows: &mut BTreeSet<(String, String)
     }
 }
 
+/// Moves the rows that all four roles have to a section of their own.
+fn with_common_rows_once(rows: &BTreeSet<(String, String)>) -> BTreeSet<(String, String)> {
+    let place = |(role, row): &(String, String)| {
+        let n_roles = rows.iter().filter(|(_, other)| other == row).count();
+        let section = if n_roles == 4 { "all roles" } else { role };
+        (section.to_owned(), row.clone())
+    };
+    rows.iter().map(place).collect()
+}
+
 /// Checks that the reference has `rows`, or writes it. Some metrics appear only after their first event, so its other rows stay.
 fn check_reference(mut rows: BTreeSet<(String, String)>) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("../docs/reference/metrics.md");
     if std::env::var_os("UPDATE_EXPECT").is_some() {
+        rows = with_common_rows_once(&rows);
         for section in fs::read_to_string(&path).unwrap().split("\n## ").skip(1) {
             let role = section.lines().next().unwrap();
             for row in section.lines().filter(|line| line.starts_with("| `")) {

@@ -1,5 +1,7 @@
-//! The files, directories and headings that the documentation refers to exist.
+//! The files, directories and headings that the documentation refers to exist, and it lists each metric.
 use std::{fs, path::Path};
+
+use crate::architecture::{product_code, root, sources};
 
 /// Returns the paths in `text`: targets of relative links, and code spans that look like paths of this repository.
 fn paths(text: &str) -> Vec<&str> {
@@ -77,4 +79,32 @@ fn documented_paths_exist() {
         }
     }
     assert_eq!(missing, Vec::<String>::new());
+}
+
+/// The page is generated from a running cluster, which does not show a metric with labels before its first event.
+#[test]
+fn the_reference_lists_each_registered_metric_once() {
+    let page = fs::read_to_string(root().join("docs/reference/metrics.md")).unwrap();
+    let roles = ["discoverer", "ingester", "querier", "ruler"].iter();
+    let files = roles.flat_map(|role| sources(root().join(role).join("src")));
+    let files = files.filter(|file| file.extension().is_some_and(|end| end == "rs"));
+    let code = String::from_iter(files.map(|file| product_code(&file)));
+    let calls = [".add(", ".add_as("]
+        .iter()
+        .flat_map(|call| code.split(call).skip(1));
+    let names = calls.filter_map(|call| {
+        call.trim_start()
+            .strip_prefix("\"pleiades_")?
+            .split('"')
+            .next()
+    });
+    let names = Vec::from_iter(names);
+    assert!(names.contains(&"team_queries"), "{names:?}");
+    for name in names {
+        let n_rows = |suffix| {
+            page.matches(&format!("| `pleiades_{name}{suffix}` |"))
+                .count()
+        };
+        assert_eq!(n_rows("") + n_rows("_total"), 1, "pleiades_{name}");
+    }
 }
