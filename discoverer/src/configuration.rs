@@ -170,7 +170,7 @@ impl Reloader {
         let state = self.group.current();
         let version = state.config_version();
         if outcome == Outcome::Changed {
-            info!(version, "configuration committed");
+            info!(target: "discoverer::configuration::commit", version, "configuration committed");
         } else if let Some(unchanged) = state.config.clone()
             && let Ok(config) = self.source.offload.run(move || parse(&unchanged)).await
         {

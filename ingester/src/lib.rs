@@ -104,7 +104,7 @@ pub fn run(
         let (storage, targets) = (Arc::new(storage), Targets::new(metadata));
 
         let Identity { id, http, grpc, .. } = &settings.member.identity;
-        info!(id, http, grpc, "ingester starting");
+        info!(target: "ingester::start", id, http, grpc, "ingester starting");
         let census = Census::begin(
             Arc::clone(&limiter),
             Arc::clone(&storage),

@@ -158,7 +158,11 @@ pub async fn main() -> ExitCode {
     });
     let matches = Cli::command().get_matches_from(&command_line.args);
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
-    let telemetry = match Telemetry::start(&cli.telemetry.settings(cli.command.service())) {
+    let mut settings = cli.telemetry.settings(cli.command.service());
+    if matches!(cli.command, Command::All(_)) {
+        settings.level = all::log_filter(&settings.level);
+    }
+    let telemetry = match Telemetry::start(&settings) {
         Ok(telemetry) => telemetry,
         Err(error) => {
             print_error(&format!("pleiades: {}", Chain(&error)));
