@@ -51,7 +51,15 @@ impl Api {
                 "the server has no Prometheus API, as ingesters, discoverers and rulers have none: give the URL of a querier, or of `pleiades all`"
             );
         }
-        success(&response.body)
+        let is_other_page = matches!(response.status.as_u16(), 200 | 404 | 405);
+        match parse(&response.body) {
+            Err(_) if is_other_page => bail!(
+                "no Prometheus API answers at {} (status {}): give the URL of the server, without a page such as /graph",
+                fetch::without_password(&self.root.url),
+                response.status.as_u16()
+            ),
+            parsed => without_error(parsed?),
+        }
     }
 
     /// Returns the data at `path`.
@@ -93,10 +101,20 @@ pub(crate) fn form(pairs: &[(&str, impl AsRef<str>)]) -> String {
 
 /// Parses a response, and fails with its error if it has one.
 pub(crate) fn success(body: &[u8]) -> anyhow::Result<Value> {
-    let response: Value = serde_json::from_slice(body).with_context(|| {
-        let start = String::from_iter(String::from_utf8_lossy(body).chars().take(200));
+    without_error(parse(body)?)
+}
+
+/// Fails with the beginning of `body` unless it is a result or an error of the API.
+fn parse(body: &[u8]) -> anyhow::Result<Value> {
+    let response = serde_json::from_slice::<Value>(body).ok();
+    let response = response.filter(|json| matches!(text(&json["status"]), "success" | "error"));
+    response.with_context(|| {
+        let start = String::from_iter(String::from_utf8_lossy(body).trim().chars().take(200));
         format!("the response is not JSON of the Prometheus API: {start}")
-    })?;
+    })
+}
+
+fn without_error(response: Value) -> anyhow::Result<Value> {
     if response["status"] != "success" {
         bail!(
             "{}: {}",

@@ -51,6 +51,24 @@ pub(crate) struct DataDir {
     data_dir: PathBuf,
 }
 
+impl DataDir {
+    /// Fails unless `local up` has used the directory.
+    fn require(&self) -> anyhow::Result<()> {
+        anyhow::ensure!(
+            may_have_cluster(&self.data_dir),
+            "{} is not the data directory of a local cluster: set --data-dir, or start a cluster with `pleiades local up`.\n\
+             `pleiades all` is one process without members to control. `pleiades check ready --url URL` says whether it runs.",
+            self.data_dir.display()
+        );
+        Ok(())
+    }
+}
+
+/// Returns true also for a directory that cannot be read, so that the caller reports that error.
+fn may_have_cluster(data_dir: &Path) -> bool {
+    roster::Roster::path(data_dir).try_exists().unwrap_or(true)
+}
+
 /// The way to a running cluster: by its discoverers, or by the data directory of a local one.
 #[derive(Debug, Args)]
 pub(crate) struct ClusterArgs {
@@ -69,6 +87,16 @@ impl ClusterArgs {
     /// Returns whether calls use TLS, as those to a local cluster always do.
     pub(crate) fn has_tls(&self) -> bool {
         self.discoverers.is_empty() || self.tls.tls_cert_file.is_some()
+    }
+
+    /// Fails unless the flags name a cluster. `advice` says what users of `pleiades all` can do instead.
+    pub(crate) fn require(&self, advice: &str) -> anyhow::Result<()> {
+        anyhow::ensure!(
+            !self.discoverers.is_empty() || may_have_cluster(&self.data_dir),
+            "{} is not the data directory of a local cluster: set --data-dir or --discoverers.\n{advice}",
+            self.data_dir.display()
+        );
+        Ok(())
     }
 
     /// Returns a client of the discoverers. In a local cluster, it has the certificate of `role`.
@@ -113,6 +141,7 @@ pub(crate) async fn run(command: Command, telemetry: &TelemetryArgs) -> anyhow::
         Command::Resume(member) => (member.cluster, Request::Resume { id: member.id }),
         Command::Start(member) => (member.cluster, Request::Start { id: member.id }),
         Command::Scale(Scale { change, cluster }) => {
+            cluster.require()?;
             let addresses = discoverers(&cluster.data_dir)?;
             let channels = tls(&cluster.data_dir, "discoverer")
                 .components([])?
@@ -126,6 +155,7 @@ pub(crate) async fn run(command: Command, telemetry: &TelemetryArgs) -> anyhow::
             (cluster, Request::Scale { ingesters })
         }
     };
+    cluster.require()?;
     let message = control::send(&cluster.data_dir, &request).await?;
     crate::print(&message);
     Ok(())
@@ -142,6 +172,7 @@ pub(crate) fn tls(data_dir: &Path, role: &str) -> ClusterTlsArgs {
 }
 
 fn status(cluster: &DataDir) -> anyhow::Result<()> {
+    cluster.require()?;
     let roster = roster::Roster::read(&cluster.data_dir)?;
     crate::print(&roster.table());
     Ok(())

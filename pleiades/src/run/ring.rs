@@ -25,6 +25,9 @@ pub(crate) struct Ring {
 
 /// Prints the members of the cluster.
 pub(crate) async fn run(args: Ring) -> anyhow::Result<()> {
+    args.cluster.require(
+"`pleiades all` has no ring, since one process has all targets and series. Its web UI shows them.",
+)?;
     let has_tls = args.cluster.has_tls();
     let (discoverers, _) = args.cluster.connect("querier")?;
     let state = discoverers.state().await.map_err(|status| {

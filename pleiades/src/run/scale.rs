@@ -14,12 +14,7 @@ pub(crate) struct Scale {
     #[command(flatten)]
     change: Change,
     /// Comma-separated gRPC addresses of the discoverers.
-    #[arg(
-        long,
-        env = "PLEIADES_DISCOVERERS",
-        value_delimiter = ',',
-        required = true
-    )]
+    #[arg(long, env = "PLEIADES_DISCOVERERS", value_delimiter = ',')]
     discoverers: Vec<String>,
     /// Certificates for gRPC.
     #[command(flatten)]
@@ -43,6 +38,11 @@ pub(crate) struct Change {
 
 /// Sets the replication factor, or waits until the ingesters to remove have left the cluster and then sets the number of pods.
 pub(crate) async fn run(args: Scale) -> anyhow::Result<()> {
+    anyhow::ensure!(
+        !args.discoverers.is_empty(),
+        "no cluster is named: set --discoverers, or use `pleiades local scale` for a local cluster.\n\
+         `pleiades all` always has one ingester and one copy. To grow, start a cluster and copy the history with `pleiades import`."
+    );
     let addresses = args.discoverers.iter().map(String::as_str);
     let components = args.tls.components(addresses)?;
     let discoverers = Discoverers::new(args.discoverers, components.channels.clone());

@@ -26,6 +26,10 @@ fn label(text: &str) -> Result<(String, String), String> {
 
 /// Sends the alert and prints the result for each Alertmanager.
 pub(crate) async fn run(args: TestAlert) -> anyhow::Result<()> {
+    args.cluster.require(
+        "`pleiades all` does not open the gRPC port that this command needs. \
+         To test its alerts, add a rule that always fires: {alert: PleiadesTest, expr: vector(1)}",
+    )?;
     let (discoverers, components) = args.cluster.connect("ruler")?;
     let mut labels = Labels::from_pairs([("severity", "warning")]).to_builder();
     for (name, value) in &args.labels {

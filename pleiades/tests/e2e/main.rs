@@ -1,6 +1,7 @@
 //! End-to-end tests of the binary with real processes, sockets and signals.
 //!
 //! Each test has its own directory and ports and kills its processes when it ends.
+mod advice;
 mod alerts;
 mod all;
 mod archive;

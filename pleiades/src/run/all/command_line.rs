@@ -35,12 +35,32 @@ pub(crate) fn translate(args: Vec<OsString>) -> Result<CommandLine, String> {
         match text.as_str() {
             _ if is_value => is_value = false,
             "all" => return line.with_flags(rest),
-            flag if flag.starts_with('-') => is_value = !flag.contains('='),
+            flag if flag.starts_with('-') => {
+                refuse_flag_of_all(flag)?;
+                is_value = !flag.contains('=');
+            }
             _ => break,
         }
     }
     line.args.extend(rest);
     Ok(line)
+}
+
+/// Refuses a flag of `all` that stands before any command, as in a command line of Prometheus.
+fn refuse_flag_of_all(flag: &str) -> Result<(), String> {
+    let name = flag
+        .trim_start_matches('-')
+        .split('=')
+        .next()
+        .unwrap_or_default();
+    let cli = Cli::command();
+    let all = cli.find_subcommand("all").expect("the command exists");
+    if all.get_arguments().any(|arg| arg.get_long() == Some(name)) {
+        return Err(format!(
+            "--{name} must follow a command. To run Pleiades in one process, as Prometheus runs: pleiades all --{name} …"
+        ));
+    }
+    Ok(())
 }
 
 impl CommandLine {
