@@ -55,7 +55,8 @@ pub struct StorageSettings {
     /// scrape. Pushed samples are always synced before they are acknowledged.
     #[arg(long = "storage.sync-interval", env = "PLEIADES_STORAGE_SYNC_INTERVAL", default_value = "1s", value_parser = parse_duration)]
     pub sync_interval: Millis,
-    /// Two hours of samples are verified and compared with other replicas in this time, or more if all would take over a week; 0s turns this off.
+    /// The pace of the background check that reads stored samples and compares them with other replicas. In each interval, it checks
+    /// two hours of samples. It goes faster if checking all samples would take more than a week. 0s turns the check off.
     #[arg(long = "storage.scrub-interval", env = "PLEIADES_STORAGE_SCRUB_INTERVAL", default_value = "1h", value_parser = parse_duration)]
     pub scrub_interval: Millis,
 }

@@ -6,6 +6,7 @@
 mod api;
 mod client;
 mod data_dir;
+mod help;
 mod migrate;
 mod openmetrics;
 mod progress;
@@ -13,6 +14,7 @@ mod promtool;
 mod run;
 mod table;
 mod time;
+mod url_flag;
 mod version;
 
 use std::process::ExitCode;
@@ -156,7 +158,8 @@ pub async fn main() -> ExitCode {
             .error(ErrorKind::ArgumentConflict, refusal)
             .exit()
     });
-    let matches = Cli::command().get_matches_from(&command_line.args);
+    let definition = url_flag::accept(help::command(), &command_line.args);
+    let matches = definition.get_matches_from(&command_line.args);
     let cli = Cli::from_arg_matches(&matches).unwrap_or_else(|error| error.exit());
     let mut settings = cli.telemetry.settings(cli.command.service());
     if matches!(cli.command, Command::All(_)) {

@@ -1,5 +1,6 @@
 //! The tests that need the definition of the command line.
 mod deploy;
+mod reference;
 mod surface;
 
 use clap::CommandFactory as _;

@@ -190,10 +190,12 @@ pub struct QueryArgs {
         default_value_t
     )]
     pub query_strategy: Strategy,
-    /// How long a query waits for an ingester whose data the others have, in addition to twice their time.
+    /// How long a query waits for a slow ingester when other ingesters have the same samples. It goes on without that ingester after
+    /// twice the time that the others needed, plus this delay.
     #[arg(long = "query.hedge-delay", env = "PLEIADES_QUERY_HEDGE_DELAY", default_value = "20ms", value_parser = duration)]
     pub query_hedge_delay: Millis,
-    /// An ingester with at most this many series for a selector of up to two hours sends their samples in answer to the first call.
+    /// Saves small queries a second call. If a selector covers at most two hours and matches at most this many series on an ingester,
+    /// the ingester sends their samples with its first answer.
     #[arg(
         long = "query.max-small-series",
         env = "PLEIADES_QUERY_MAX_SMALL_SERIES",

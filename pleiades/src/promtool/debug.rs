@@ -15,7 +15,7 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 pub(crate) struct Debug {
     /// What is collected.
     what: Part,
-    /// The URL of a member or of Prometheus.
+    /// The URL of a member or of Prometheus. Give it by position or as --url.
     server: String,
     #[command(flatten)]
     client: ClientArgs,

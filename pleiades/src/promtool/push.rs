@@ -22,8 +22,8 @@ pub(crate) enum Command {
 /// Arguments of `push metrics`.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Metrics {
-    /// The URL of the receiver.
-    url: String,
+    /// The URL of the receiver. Give it by position or as --url.
+    server: String,
     /// The files. Without any, standard input is read.
     files: Vec<PathBuf>,
     /// A label for the series that lack it, as name=value. May be repeated.
@@ -66,7 +66,7 @@ pub(crate) async fn run(
 impl Metrics {
     async fn send(&self, client: &ClientArgs, page: &str) -> anyhow::Result<()> {
         let has_path = self
-            .url
+            .server
             .replacen("://", "", 1)
             .trim_end_matches('/')
             .contains('/');
@@ -74,7 +74,7 @@ impl Metrics {
             .path
             .as_deref()
             .unwrap_or(if has_path { "" } else { "/api/v1/write" });
-        let (client, request) = client.open(&self.url, path, self.timeout.to_std())?;
+        let (client, request) = client.open(&self.server, path, self.timeout.to_std())?;
         let body = remote::compress(&self.encode(page)?).into();
         let response = client
             .submit(

@@ -44,7 +44,7 @@ pub(crate) enum Command {
 /// The server to query, and the output format.
 #[derive(Debug, Args)]
 pub(crate) struct Server {
-    /// The URL of a querier or of Prometheus, such as http://127.0.0.1:9090.
+    /// The URL of a querier or of Prometheus, such as http://127.0.0.1:9090. Give it by position or as --url.
     server: String,
     /// How the result is printed.
     #[arg(short = 'o', long, value_enum, default_value_t)]

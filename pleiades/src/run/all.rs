@@ -54,7 +54,7 @@ pub(crate) struct All {
     api: querier::ApiArgs,
     #[command(flatten)]
     alerts: ruler::AlertArgs,
-    /// Send by remote_write in spite of --shadow, which holds it back, too.
+    /// Send samples by remote_write even with --shadow, which otherwise turns remote_write off.
     #[arg(long = "shadow.remote-write", env = "PLEIADES_SHADOW_REMOTE_WRITE")]
     shadow_remote_write: bool,
     /// Limits on new series.

@@ -13,7 +13,7 @@ use crate::run::drain;
 pub(crate) struct Scale {
     #[command(flatten)]
     change: Change,
-    /// Comma-separated gRPC addresses of the discoverers.
+    /// Comma-separated gRPC addresses of the discoverers. Required; their pods set the variable.
     #[arg(long, env = "PLEIADES_DISCOVERERS", value_delimiter = ',')]
     discoverers: Vec<String>,
     /// Certificates for gRPC.

@@ -16,7 +16,7 @@ async fn mistakes_with_one_process_get_advice() {
     let mistakes: [(&[&str], _, _); 8] = [
         (&["--config.file=a.yml"], 2, "pleiades all --config.file"),
         (
-            &["query", "instant", &page, "up"],
+            &["query", "instant", "--url", &page, "up"],
             1,
             "without a page such as /graph",
         ),

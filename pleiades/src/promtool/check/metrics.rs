@@ -11,8 +11,6 @@ use anyhow::{Context as _, ensure};
 use model::NameValidation;
 
 /// Read a metrics page from standard input, and warn of names, types and help texts that break conventions.
-///
-/// For example: pleiades check metrics --extended < page.txt
 #[derive(Debug, clap::Args)]
 pub(crate) struct Metrics {
     /// Also print how many series each metric has.

@@ -10,8 +10,8 @@ use crate::client::ClientArgs;
 /// The histograms to analyze.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Analyze {
-    /// The URL of a querier or of Prometheus.
-    #[arg(long)]
+    /// The URL of a querier or of Prometheus. The flag is also called --server.
+    #[arg(long = "url", alias = "server")]
     server: String,
     /// The kind of metrics.
     #[arg(long = "type", value_parser = ["histogram"])]
