@@ -41,4 +41,5 @@ mod teams;
 mod tls;
 mod tools;
 mod traces;
+mod tutorial;
 mod usage;
