@@ -137,9 +137,9 @@ fn as_table(state: &v1::ClusterState, rows: &[MemberRow<'_>], n_short: usize) ->
         ("ADDRESS", Align::Left),
     ];
     let or = |text: &str, other: &str| if text.is_empty() { other } else { text }.to_owned();
-    let percent = |n: u64, of: u64| match n {
-        0 => "-".to_owned(),
-        n => format!("{:.1} %", 100.0 * n as f64 / of.max(1) as f64),
+    let percent = |n: u64, of: u64| match (n, of) {
+        (0, _) | (_, 0) => "-".to_owned(),
+        _ => format!("{:.1} %", 100.0 * n as f64 / of as f64),
     };
     let cells = |row: &MemberRow<'_>| {
         let (member, load) = (row.member, &row.load);
@@ -168,4 +168,23 @@ fn as_table(state: &v1::ClusterState, rows: &[MemberRow<'_>], n_short: usize) ->
         or(&state.leader, "none"),
         table(columns, &cells)
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_ingester_without_shards_lacks_no_share_of_them() {
+        let row = MemberRow {
+            member: &v1::Member::default(),
+            n_shards: 0,
+            load: v1::MemberLoad {
+                n_lacking_shards: 65_536,
+                ..v1::MemberLoad::default()
+            },
+        };
+        let table = as_table(&v1::ClusterState::default(), &[row], 0);
+        assert!(!table.contains('%'), "{table}");
+    }
 }
