@@ -15,7 +15,6 @@ import { Gate, Login, NoTeam } from "./frame/Login";
 import { Alerts } from "./pages/alerts/Alerts";
 import { Overview } from "./pages/overview/Overview";
 import { Licenses } from "./pages/status/Licenses";
-import { Targets } from "./pages/targets/Targets";
 import { Answer, Note, Skeleton } from "./parts/basics";
 import "./style/main.css";
 
@@ -23,7 +22,7 @@ const CONTENT: Record<Page, () => preact.JSX.Element> = {
   "": Overview,
   query: onDemand(async () => (await import("./pages/query/Query")).Query),
   explore: onDemand(async () => (await import("./pages/explore/Explore")).Explore),
-  targets: Targets,
+  targets: onDemand(async () => (await import("./pages/targets/Targets")).Targets),
   alerts: Alerts,
   cardinality: onDemand(async () => (await import("./pages/cardinality/Cardinality")).Cardinality),
   queries: onDemand(async () => (await import("./pages/queries/Queries")).Queries),
