@@ -26,7 +26,7 @@ const ACTIONS: Record<string, () => void> = {
 /** What the keys do, for the list of them. */
 export const HELP: [string[], string][] = [
   [["/"], "find a metric, a target or an alert"],
-  [["g", "o"], "Overview; g with q e t a c u m s: Query, Explore, Targets, Alerts, Cardinality, Queries, Cluster, Status"],
+  [["g", "o"], "Overview; g with q e t a c u m s: Query, Explore, Targets, Alerts, Cardinality, Activity, Cluster, Status"],
   [["j", "k"], "next and previous row; Enter opens it"],
   [["[", "]"], "move the time range"],
   [["+", "-"], "show less or more time"],

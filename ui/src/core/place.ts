@@ -10,7 +10,7 @@ export const PAGES = {
   targets: "Targets",
   alerts: "Alerts",
   cardinality: "Cardinality",
-  queries: "Queries",
+  queries: "Activity",
   cluster: "Cluster",
   status: "Status",
 } as const;

@@ -59,7 +59,7 @@ const essentials = {
     await click("ShopIsOpen");
     await inspect("Look into it");
     await visit("Cardinality", "metric_relabel_configs");
-    await visit("Queries", "Most expensive");
+    await visit("Activity", "Most expensive");
     await visit("Status", '{namespace="shop"}');
     await visit("Query", "Targets of each job");
     await page.locator(".cm-content").pressSequentially("_total");

@@ -38,7 +38,7 @@ export function Expensive({ top }: { top: TopQueries }): JSX.Element {
   const classOf = (cost: unknown) => (cost === chosen ? "num" : "num wide-only");
   const choice = <Segments class="push" label="Rank by" value={chosen.by} options={COSTS.map(({ by, title }) => [by, title] as const)} onChange={setBy} />;
   return (
-    <Panel title="Most expensive" label="Most expensive" about="of the last 10 000 in each querier" actions={choice}>
+    <Panel title="Most expensive" label="Most expensive" about="of the last 10 minutes" actions={choice}>
       <Wide>
         <table class="table costs">
           <thead>
@@ -71,7 +71,7 @@ export function Expensive({ top }: { top: TopQueries }): JSX.Element {
           </tbody>
         </table>
       </Wide>
-      <p class="below second">{kinds.length === 0 ? "No query has ended yet." : "Queries that differ only in the values of labels share a row. A click runs the slowest one."}</p>
+      <p class="below second">{kinds.length === 0 ? "No query has ended in this time." : "Queries that differ only in the values of labels share a row. A click runs the slowest one. Each querier remembers its last 10 000."}</p>
     </Panel>
   );
 }
