@@ -4,7 +4,7 @@ import { activeAlerts, isUrgent, loadRules } from "./alerts";
 import { loadChanges, type Change } from "./changes";
 import { DAY } from "./clock";
 import { numbers, overTime } from "./promql";
-import { now } from "./range";
+import { now, refreshes } from "./range";
 import { loadRouting } from "./routing";
 import type { RuleGroup } from "./rules";
 
@@ -16,6 +16,7 @@ export interface AlertCount {
 }
 
 export const changes = signal<Change[]>([]);
+export const areChangesLoaded = signal(false);
 export const alertCounts = signal<AlertCount[]>([]);
 /** The number of targets that fail now. */
 export const failingTargets = signal(0);
@@ -25,20 +26,25 @@ export const firingAlerts = computed(() => activeAlerts(ruleGroups.value).filter
 
 /** The distance between two counts of alerts in seconds. */
 const COUNT_STEP = 300;
-/** The day changes little between two refreshes of a page. */
+/** The day changes little between two automatic refreshes of a page. */
 const PAUSE = 55;
 
 export function followDay(): void {
   let last = 0;
+  let nRefreshes = 0;
   effect(() => {
     const time = now.value;
     // Pages report it if the rules cannot be loaded.
     void Promise.allSettled([loadRouting(), loadRules().then(({ groups }) => (ruleGroups.value = groups))]);
     void numbers("count(up == 0)", time).then(([failing]) => (failingTargets.value = failing?.value ?? 0));
-    if (time - last < PAUSE) return;
+    if (time - last < PAUSE && nRefreshes === refreshes.peek()) return;
     last = time;
+    nRefreshes = refreshes.peek();
     // The rest waits, so that the page's own requests get the connections of the browser.
-    void loadAlerts(time).then(async () => (changes.value = await loadChanges(time)));
+    void loadAlerts(time).then(async () => {
+      changes.value = await loadChanges(time);
+      areChangesLoaded.value = true;
+    });
   });
 }
 

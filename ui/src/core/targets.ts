@@ -1,5 +1,5 @@
 // The answers of /api/v1/targets, and errors of scrapes in words.
-import type { Labels } from "./api";
+import { teamName, type Labels } from "./api";
 import { whole } from "./format";
 
 export interface Target {
@@ -28,7 +28,8 @@ export function nameOf({ labels, scrapeUrl }: Pick<Target, "labels" | "scrapeUrl
 
 /** Describes `n` targets of which none fails. */
 export function allScrapedText(n: number): string {
-  return n === 0 ? "There are no targets." : n === 1 ? "The only target is scraped." : `All ${whole(n)} targets are scraped.`;
+  if (n === 0) return teamName.value ? "This team has no targets." : "There are no targets.";
+  return n === 1 ? "The only target is scraped." : `All ${whole(n)} targets are scraped.`;
 }
 
 export interface Cause {

@@ -1,7 +1,7 @@
 // What changed in the last 24 hours, newest first.
 import { useState } from "preact/hooks";
 import { clock } from "../../core/clock";
-import { changes } from "../../core/day";
+import { areChangesLoaded, changes } from "../../core/day";
 import { capital } from "../../core/format";
 import { Panel } from "../../parts/basics";
 
@@ -30,7 +30,7 @@ export function Changes() {
             {more && <p class="cut">{more}</p>}
           </li>
         ))}
-        {all.length === 0 && <li class="none">Nothing in the last 24 hours.</li>}
+        {all.length === 0 && <li class="none">{areChangesLoaded.value ? "No restart, rollout or reload was seen in the last 24 hours." : "…"}</li>}
       </ol>
     </Panel>
   );

@@ -1,7 +1,7 @@
 // The cluster in a few figures.
 import { get, teamName } from "../../core/api";
 import { isAdmin } from "../../core/caller";
-import type { ClusterState } from "../../core/cluster";
+import { isOneProcess, type ClusterState } from "../../core/cluster";
 import { DAY } from "../../core/clock";
 import { loadUnscrapedSelector, SCRAPED } from "../../core/counts";
 import { duration, short, whole } from "../../core/format";
@@ -54,9 +54,9 @@ export function Facts() {
     <Panel
       title={teamName.value ? `Team ${teamName.value}` : "Pleiades"}
       actions={
-        isAdmin() && (
+        state && (
           <a class={`push ${active.length < ingesters.length ? "now" : "quiet"}`} href={link("cluster")}>
-            {active.length} of {ingesters.length} ingesters
+            {isOneProcess(state.members) ? "one process" : `${active.length} of ${ingesters.length} ingesters`}
           </a>
         )
       }

@@ -1,13 +1,15 @@
 // A cluster that watches only itself: what it sees, and what to do next.
 import { useEffect } from "preact/hooks";
 import { get } from "../../core/api";
-import type { ClusterState } from "../../core/cluster";
+import { isOneProcess, type ClusterState } from "../../core/cluster";
+import { doubtOf, emptyJobsOf, loadJobNames } from "../../core/discovery";
 import { capital, count, list, short } from "../../core/format";
-import { useLoad } from "../../core/load";
+import { isLoading, useLoad } from "../../core/load";
 import { link } from "../../core/place";
 import { numbers } from "../../core/promql";
 import { now, refresh } from "../../core/range";
-import { Answer, Copy } from "../../parts/basics";
+import type { Targets } from "../../core/targets";
+import { Answer, Copy, Note } from "../../parts/basics";
 import { Changes } from "./Changes";
 import { Groups, MEMBER } from "./Groups";
 import type { Job } from "./Overview";
@@ -26,6 +28,10 @@ export function FirstSteps({ jobs }: { jobs: Job[] }) {
     ]);
     return { members: state.data.members, file: flags.data["config.file"], series: series[0]?.value ?? 0 };
   });
+  const discovered = useLoad(String(now.value), async (signal) => {
+    const [{ data }, names] = await Promise.all([get<Targets>("targets", { state: "active" }, signal), loadJobNames(signal)]);
+    return { nTargets: data.activeTargets.length, doubt: doubtOf({ emptyJobs: emptyJobsOf(names, data.activeTargets), failing: [] }) };
+  }).data;
   const members = data?.members ?? [];
   const active = members.filter(({ state }) => state === "active");
   const away = members.filter(({ state }) => state === "unhealthy").map(({ id }) => id);
@@ -34,18 +40,28 @@ export function FirstSteps({ jobs }: { jobs: Job[] }) {
     return n > 0 ? [count(n, role)] : [];
   });
   const address = new URL(".", document.baseURI).href.replace(/\/$/, "");
-  const nTargets = jobs.reduce((n, { all }) => n + all, 0);
+  const nScraped = jobs.reduce((n, { all }) => n + all, 0);
+  const nTargets = discovered?.nTargets ?? nScraped;
+  const waiting = nTargets > nScraped ? `${capital(count(nTargets - nScraped, "target waits for its", "targets wait for their"))} first scrape.` : "";
+  const isStarting = nScraped === 0 || waiting !== "";
   useEffect(() => {
     // Right after the start, the first scrapes are only seconds away.
-    const timer = nTargets === 0 ? setTimeout(refresh, 3000) : undefined;
-    return () => clearTimeout(timer);
-  }, [jobs]);
+    const timer = isStarting ? setInterval(() => isLoading() || document.hidden || refresh(), 3000) : undefined;
+    return () => clearInterval(timer);
+  }, [isStarting]);
   return (
     <>
       {away.length > 0 ? (
         <Answer more={<a href={link("cluster")}>Is any data at risk?</a>}>{`${list(away)} ${away.length === 1 ? "is" : "are"} unhealthy.`}</Answer>
       ) : (
-        <Answer more="Give it something else to watch.">Pleiades runs and watches itself.</Answer>
+        <Answer more={waiting || (discovered?.doubt === "" && `Give it something ${nScraped > 0 ? "else " : ""}to watch.`)}>
+          {nScraped > 0 ? "Pleiades runs and watches itself." : "Pleiades runs, and scrapes nothing yet."}
+        </Answer>
+      )}
+      {discovered?.doubt && (
+        <Note level="soon" title="Discovery">
+          {discovered.doubt}
+        </Note>
       )}
       <div class="evidence">
         <Groups kinds={[MEMBER, "instance"]} title="What it sees of itself" />
@@ -54,9 +70,9 @@ export function FirstSteps({ jobs }: { jobs: Job[] }) {
         <section class="panel steps">
           <ol>
             <li class={data && active.length === members.length ? "done" : ""}>
-              <b>Start the cluster</b>
-              <span class="quiet">{data && `${active.length} of ${members.length} ready`}</span>
-              <p>{data ? `${capital(list(roles, 9))} with ${count(nTargets, "target")} and ${short(data.series)} series.` : "…"}</p>
+              <b>Start Pleiades</b>
+              <span class="quiet">{data && !isOneProcess(members) && `${active.length} of ${members.length} ready`}</span>
+              <p>{data ? `${isOneProcess(members) ? "One process" : capital(list(roles, 9))} with ${count(nTargets, "target")} and ${short(data.series)} scraped series.` : "…"}</p>
             </li>
             <li>
               <b>Add a job</b>

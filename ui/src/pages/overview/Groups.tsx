@@ -1,11 +1,12 @@
 // Namespaces, nodes, jobs or instances with their usual figures; what differs from yesterday comes first.
-import { get } from "../../core/api";
+import { get, type Params } from "../../core/api";
 import { columnFormat, growth, whole } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { link, param } from "../../core/place";
 import { now } from "../../core/range";
 import { Panel, Segments, Skeleton, Wide } from "../../parts/basics";
 import { Spark } from "../../parts/Spark";
+import { COLUMNS } from "./columns";
 import { loadGroups } from "./figures";
 
 const KINDS = [
@@ -23,11 +24,14 @@ export const MEMBER: Kind = "member";
 
 const FEW = 40;
 
+/** The metrics of the table. A label that only other metrics have would give it no rows. */
+const SHOWN = ["up", ...new Set(COLUMNS.flatMap(({ queries }) => queries.map(([metric]) => metric)))];
+
 export function Groups({ kinds: wanted, title }: { kinds?: Kind[]; title?: string }) {
   const [choice, setChoice] = param<Kind | "">("by", "");
   const known = useLoad(String(now.value), async (signal) => {
-    const values = async (label: string) => (await get<string[]>(`label/${label}/values`, { start: now.peek() - 600, limit: label === "__name__" ? undefined : 2 }, signal)).data;
-    const [metrics, ...counts] = await Promise.all([values("__name__"), ...KINDS.map(([label]) => values(label))]);
+    const values = async (label: string, params?: Params) => (await get<string[]>(`label/${label}/values`, { start: now.peek() - 600, ...params }, signal)).data;
+    const [metrics, ...counts] = await Promise.all([values("__name__"), ...KINDS.map(([label]) => values(label, { limit: 2, "match[]": label === "job" ? undefined : SHOWN }))]);
     return { metrics: new Set(metrics), kinds: KINDS.filter((_, i) => (counts[i]?.length ?? 0) > 0), first: KINDS.find((_, i) => (counts[i]?.length ?? 0) > 1) };
   }).data;
   // Without any of the wanted labels, the usual choice applies.
@@ -76,7 +80,7 @@ export function Groups({ kinds: wanted, title }: { kinds?: Kind[]; title?: strin
                   </a>
                   {group.isMachine && <span class="quiet"> {kind === "job" && group.all > 1 ? "whole machines" : "whole machine"}</span>}
                 </td>
-                <td class="num">{group.up < group.all ? <b class="now">{`${whole(group.up)} of ${whole(group.all)}`}</b> : whole(group.all)}</td>
+                <td class="num">{group.up < group.all ? <b class="now">{`${whole(group.up)} of ${whole(group.all)}`}</b> : group.all > 0 ? whole(group.all) : <span class="quiet">no targets</span>}</td>
                 {table.line && <td class="wide-only">{group.today && <Spark values={group.today} before={group.yesterday} width={132} fill={!hasYesterday} />}</td>}
                 {table.columns.map(({ title, limit = Infinity }, i) => {
                   const [value, ratio] = [group.values[i], group.ratios[i]];
@@ -97,6 +101,7 @@ export function Groups({ kinds: wanted, title }: { kinds?: Kind[]; title?: strin
           </tbody>
         </table>
       </Wide>
+      {table.groups.length === 0 && <p class="below second">No {kind} has series now.</p>}
       {table.groups.length > FEW && <p class="below quiet">{whole(table.groups.length - FEW)} more that differ less</p>}
     </Panel>
   );

@@ -1,9 +1,12 @@
 // Does anything need me, and what changed before it began?
-import { activeAlerts, loadRules, type ActiveAlert } from "../../core/alerts";
-import { teamName } from "../../core/api";
+import { activeAlerts, loadRules, type ActiveAlert, type Rules } from "../../core/alerts";
+import { get, teamName } from "../../core/api";
 import { isAdmin } from "../../core/caller";
 import { possibleCauses } from "../../core/changes";
+import { DAY } from "../../core/clock";
+import { unscrapedSelector } from "../../core/counts";
 import { changes } from "../../core/day";
+import { doubtOf, loadFailingMechanisms } from "../../core/discovery";
 import { capital, count, elapsed, list } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { instant, numbers } from "../../core/promql";
@@ -27,25 +30,35 @@ export interface Job {
 export function Overview() {
   const { data, error } = useLoad(String(now.value), async (signal) => {
     const time = now.peek();
-    const [rules, { data: targets }, working, own] = await Promise.all([
+    const [rules, { data: targets }, working, own, mechanisms] = await Promise.all([
       loadRules(signal),
       instant("count by (job) (up)", time, signal),
       numbers("sum by (job) (up)", time, signal),
       numbers("count by (job) (pleiades_build_info)", time, signal),
+      loadFailingMechanisms(time, signal),
     ]);
     const up = new Map(working.map(({ labels, value }) => [labels["job"], value]));
     const found = targets.resultType === "vector" ? targets.result : [];
     const jobs = found.map(({ metric, value }): Job => ({ name: metric["job"] ?? "", all: Number(value?.[1]), up: up.get(metric["job"]) ?? 0 }));
     const ownJobs = new Set(own.map(({ labels }) => labels["job"]));
-    return { rules, jobs, isAlone: jobs.every(({ name }) => ownJobs.has(name)) };
+    const isAlone = isAdmin() && !teamName.value && jobs.every(({ name }) => ownJobs.has(name)) && !(await hasOtherSeries(jobs, rules, time, signal));
+    return { rules, jobs, isAlone, doubt: doubtOf({ emptyJobs: [], failing: mechanisms }) };
   });
   if (!data) return error ? <Note level="now" title="No answer">{error.message}</Note> : <Skeleton />;
-  const { rules, jobs, isAlone } = data;
+  const { rules, jobs, isAlone, doubt } = data;
   const active = activeAlerts(rules.groups).filter(({ level }) => level !== "fine");
-  if (isAlone && active.length === 0 && isAdmin() && !teamName.value) return <FirstSteps jobs={jobs} />;
+  const hasWarnings = rules.warnings.length + routing.value.warnings.length > 0;
+  const nFailingRules = rules.groups.flatMap((group) => group.rules).filter(({ health }) => health === "err").length;
+  const trouble = doubt ? "Targets may be missing." : nFailingRules > 0 ? `${capital(count(nFailingRules, "rule fails", "rules fail"))}.` : hasWarnings ? "Alerts may not reach you." : "";
+  if (isAlone && active.length === 0 && !trouble) return <FirstSteps jobs={jobs} />;
   return (
     <>
-      <Sentence active={active} jobs={jobs} />
+      <Sentence active={active} jobs={jobs} trouble={trouble} />
+      {doubt && (
+        <Note level="soon" title="Discovery">
+          {doubt}
+        </Note>
+      )}
       {rules.warnings.map((text) => (
         <Note key={text} level="soon" title="Incomplete">
           {text}
@@ -69,10 +82,20 @@ export function Overview() {
   );
 }
 
+/** Returns true if the last day has series that are neither of `jobs` nor of rules, such as pushed ones. */
+async function hasOtherSeries(jobs: Job[], { groups }: Rules, time: number, signal: AbortSignal): Promise<boolean> {
+  const { data: names } = await get<string[]>("label/__name__/values", { "match[]": unscrapedSelector(jobs.map(({ name }) => name)), start: time - DAY }, signal);
+  // Pleiades may have scraped itself before a restart, or since `jobs` was loaded.
+  if (jobs.length === 0 && names.includes("up") && names.includes("pleiades_build_info")) return false;
+  const ofRules = new Set(["ALERTS", "ALERTS_FOR_STATE", ...groups.flatMap(({ rules }) => rules.map(({ name }) => name))]);
+  return names.some((name) => !ofRules.has(name));
+}
+
 /** A change this many seconds before an alert may be its cause. */
 const BEFORE = 3600;
 
-function Sentence({ active, jobs }: { active: ActiveAlert[]; jobs: Job[] }) {
+/** `trouble` is a sentence about the monitoring itself, or empty. */
+function Sentence({ active, jobs, trouble }: { active: ActiveAlert[]; jobs: Job[]; trouble: string }) {
   const urgent = active.filter(({ level }) => level === "now");
   const failing = jobs.filter(({ up, all }) => up < all);
   const down = failing.reduce((n, { up, all }) => n + all - up, 0);
@@ -81,7 +104,7 @@ function Sentence({ active, jobs }: { active: ActiveAlert[]; jobs: Job[] }) {
   if (urgent.length === 0) {
     const firing = active.filter(({ alert }) => alert.state === "firing").length;
     const soon = firing > 0 ? `${capital(count(firing, "warning"))} ${firing === 1 ? "fires" : "fire"}.` : "";
-    if (down > 0) return <Answer more={soon}>{capital(targets)}</Answer>;
+    if (down > 0 || trouble) return <Answer more={soon}>{capital(targets) || trouble}</Answer>;
     return <Answer more={soon || allScrapedText(all)}>Nothing needs you.</Answer>;
   }
   const began = Math.min(...urgent.map(({ alert }) => Date.parse(alert.activeAt) / 1000));

@@ -1,4 +1,5 @@
 // Loads the figures of the overview's table for each namespace, node, job or instance.
+import { get } from "../../core/api";
 import { DAY } from "../../core/clock";
 import { numbersBy, overTime, valuesOf } from "../../core/promql";
 import type { Range } from "../../core/range";
@@ -34,9 +35,11 @@ export async function loadGroups(by: string, metrics: ReadonlySet<string>, time:
   const lined = columns.find(({ column }) => column.hasLine);
   const column = (query: string, at = time) => numbersBy(by, query, at, signal);
   const day = { start: time - DAY, end: time };
-  const [up, all, machineRows, today, yesterday, before, ...values] = await Promise.all([
+  const [up, all, jobs, machineRows, today, yesterday, before, ...values] = await Promise.all([
     column(`sum by (${by}) (up)`),
     column(`count by (${by}) (up)`),
+    // A job that pushes may have none of the table's metrics.
+    by === "job" ? get<string[]>("label/job/values", { start: time - 600, end: time }, signal) : undefined,
     machines ? column(machines) : undefined,
     lined && linesOf(lined.query, by, day, signal),
     lined && linesOf(lined.query, by, { start: time - 2 * DAY, end: time - DAY }, signal),
@@ -46,7 +49,7 @@ export async function loadGroups(by: string, metrics: ReadonlySet<string>, time:
   // The first hours of a cluster would be a dot in a line of a whole day.
   const isYoung = lined && !yesterday?.size;
   const recent = isYoung ? await youngLines(lined.query, by, time, signal) : today;
-  const names = new Set([...all.keys(), ...values.flatMap((column) => [...column.keys()])]);
+  const names = new Set([...all.keys(), ...(jobs?.data ?? []), ...values.flatMap((column) => [...column.keys()])]);
   names.delete("");
   const groups = [...names].map((name) => ({
     name,
