@@ -28,7 +28,7 @@ export function Alerts() {
   const failing = all.filter((rule) => rule.health === "err");
   return (
     <>
-      <Sentence active={active} history={history} nRules={all.length} />
+      <Sentence active={active} history={history} nRules={all.length} isComplete={rules.warnings.length === 0} />
       {rules.warnings.map((warning) => (
         <Note key={warning} level="soon" title="Incomplete">
           {warning}
@@ -71,13 +71,14 @@ export function Alerts() {
   );
 }
 
-function Sentence({ active, history, nRules }: { active: ActiveAlert[]; history: History | undefined; nRules: number }) {
+function Sentence({ active, history, nRules, isComplete }: { active: ActiveAlert[]; history: History | undefined; nRules: number; isComplete: boolean }) {
   const urgent = active.filter(({ level }) => level === "now").length;
   const muted = active.filter(({ level }) => level === "fine").length;
   const pending = active.filter(({ alert }) => alert.state === "pending").length;
   const warnings = active.length - urgent - muted - pending;
   const often = history?.mostOften;
   const more = often && often.times > 2 ? `${often.name} fired ${often.times} times this week.` : nRules === 0 ? (teamName.value ? "No rule is about this team." : "There are no rules: add rule_files to the configuration.") : "";
+  if (active.length === 0 && !isComplete) return <Answer>It is not known whether anything fires.</Answer>;
   if (active.length === 0) return <Answer more={more}>Nothing fires.</Answer>;
   const parts = [
     urgent > 0 ? count(urgent, "alert needs you", "alerts need you") : "no alert is urgent",

@@ -25,7 +25,7 @@ export function RuleList({ groups, filter, isFailing }: { groups: RuleGroup[]; f
           {shown.length === 0 && (
             <tr>
               <td colSpan={4} class="second">
-                {isFailing ? "No rule fails." : groups.length === 0 ? "The configuration has no rules." : "No rule matches."}
+                {isFailing ? "No rule fails." : groups.length === 0 ? "None." : "No rule matches."}
               </td>
             </tr>
           )}

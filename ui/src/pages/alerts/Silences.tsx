@@ -9,7 +9,7 @@ const matcherText = ({ name, value, isRegex, isEqual = true }: Silence["matchers
 export function Silences({ active, filter }: { active: ActiveAlert[]; filter: string }) {
   const isWanted = ({ matchers, createdBy, comment }: Silence) => [...matchers.map(matcherText), createdBy, comment].join(" ").toLowerCase().includes(filter.toLowerCase());
   const shown = routing.value.silences.filter(isWanted).sort((a, b) => Date.parse(a.endsAt) - Date.parse(b.endsAt));
-  if (shown.length === 0) return <p class="body second">{filter ? "No silence matches." : "There are no silences. To create one, open an active alert."}</p>;
+  if (shown.length === 0) return <p class="body second">{filter ? "No silence matches." : "None."}</p>;
   return (
     <Wide>
       <table class="table">

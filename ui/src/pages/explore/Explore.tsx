@@ -83,7 +83,7 @@ function Metrics({ labels }: { labels: Labels }) {
   const offered = [...new Set(["", ...(splits?.suggested ?? []), split])];
   return (
     <div class={`metrics ${since === undefined || nPending > 0 ? "" : "old"}`}>
-      {nPending > 0 ? <Answer more={`${whole(nPending)} to go.`}>Comparing the metrics of {name}.</Answer> : <Sentence name={name} metrics={metrics} />}
+      {nPending > 0 ? <Answer more={`${whole(nPending)} to go.`}>Comparing the metrics of {name}.</Answer> : <Sentence name={name} metrics={metrics} hasMetrics={all.length > 0} />}
       {all.length > MOST && (
         <Note level="fine" title="Many metrics">
           At most {MOST} of {whole(all.length)} are compared. Filter to choose them.
@@ -139,13 +139,14 @@ function Metrics({ labels }: { labels: Labels }) {
   );
 }
 
-function Sentence({ name, metrics }: { name: string; metrics: Drawn[] }) {
+function Sentence({ name, metrics, hasMetrics }: { name: string; metrics: Drawn[]; hasMetrics: boolean }) {
   const isCompared = metrics.some(({ before }) => before);
   const than = isCompared ? "yesterday" : "the beginning of this time";
   const changed = metrics.filter((metric) => difference(metric) > Math.log(1.5)).sort((a, b) => difference(b) - difference(a));
   const [most] = changed;
-  if (metrics.length === 0) return <Answer>{name} has no metrics in this time.</Answer>;
-  if (!most) return <Answer>{isCompared ? `${name} is as it was yesterday.` : `Nothing about ${name} changed in this time.`}</Answer>;
+  if (!hasMetrics) return <Answer>{name} has no metrics to chart in this time.</Answer>;
+  if (metrics.every(({ ratio }) => ratio === undefined)) return <Answer>There are too few values of {name} to compare.</Answer>;
+  if (!most) return <Answer>No metric of {name} differs much from {than}.</Answer>;
   return (
     <Answer more={`The largest change: ${most.title} (${changeOf(most)}).`}>
       {whole(changed.length)} of {whole(metrics.length)} metrics of {name} {changed.length === 1 ? "differs" : "differ"} from {than}.

@@ -102,8 +102,10 @@ async function draw(metric: Metric, split: string, view: Range, signal: AbortSig
   };
   const [together, [yesterday], parts] = await Promise.all([ask(""), ask("", DAY), split ? ask(split) : undefined]);
   const values = together[0]?.values.filter((value) => value !== null) ?? [];
-  const recent = mean(values.slice(-N_COMPARED));
-  const reference = mean(yesterday ? yesterday.values.slice(-N_COMPARED) : values.slice(0, N_COMPARED));
+  // The beginning and the end of a short line must not overlap, or it would be compared with itself.
+  const n = yesterday ? N_COMPARED : Math.min(N_COMPARED, Math.floor(values.length / 2));
+  const recent = mean(values.slice(-n));
+  const reference = mean(yesterday ? yesterday.values.slice(-n) : values.slice(0, n));
   const ratio = recent === undefined || reference === undefined ? undefined : recent === reference ? 1 : recent / reference;
   const lines = (parts ?? together).filter((line) => mean(line.values) !== undefined).sort((a, b) => (mean(b.values) ?? 0) - (mean(a.values) ?? 0));
   return { ...metric, lines: lines.slice(0, MOST_LINES), before: yesterday?.values, last: values.at(-1), ratio };

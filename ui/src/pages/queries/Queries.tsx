@@ -1,7 +1,7 @@
 // Which queries run now, and which cost the most?
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { get } from "../../core/api";
+import { get, teamName } from "../../core/api";
 import { capital, count, duration } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { now, refreshInterval } from "../../core/range";
@@ -43,7 +43,7 @@ export function Queries(): JSX.Element {
 
 function Sentence({ queries }: { queries: ActiveQuery[] }): JSX.Element {
   const [oldest] = queries;
-  if (!oldest) return <Answer>No query is running.</Answer>;
+  if (!oldest) return <Answer>No query {teamName.value && "of this team "}is running.</Answer>;
   const nWaiting = queries.filter(({ phase }) => phase === "queued").length;
   const running = count(queries.length - nWaiting, "query is running", "queries are running");
   const more = `${queries.length === 1 ? "It" : "The oldest"} began ${duration(secondsOf(oldest))} ago.`;

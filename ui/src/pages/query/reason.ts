@@ -1,5 +1,5 @@
 // Finds the selector and the matcher because of which a query has no result.
-import { get, post } from "../../core/api";
+import { get, post, teamName } from "../../core/api";
 import { list, short } from "../../core/format";
 import { labelName, quote } from "../../core/labels";
 import { nearest } from "../../core/nearest";
@@ -86,8 +86,8 @@ async function reasonOfSelector(expression: string, { name, matchers }: Selector
   if ((await values("__name__", match)).length === 0) {
     const close = nearest(metric, await values("__name__"));
     return {
-      title: `There is no metric ${metric}.`,
-      ...(close ? { text: `The closest name is ${close}.`, fix: { text: `Use ${close}`, expression: expression.replaceAll(metric, close) } } : { text: "Nothing has exposed it in this time." }),
+      title: `${teamName.value ? "This team has" : "There is"} no metric ${metric}.`,
+      ...(close ? { text: `The closest name is ${close}.`, fix: { text: `Use ${close}`, expression: expression.replaceAll(metric, close) } } : { text: "Check the name and the time range." }),
     };
   }
   for (const matcher of matchers) {

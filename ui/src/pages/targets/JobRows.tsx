@@ -58,6 +58,7 @@ function JobRow({ job, isFiltered }: { job: Job; isFiltered: boolean }) {
       </tr>
     );
   }
+  const nUp = targets.filter(({ health }) => health === "up").length;
   const isOpen = choice ?? (failing.length > 0 || isFiltered);
   const slowest = targets.reduce((most, { lastScrapeDuration }) => Math.max(most, lastScrapeDuration), 0);
   const [, kind, name = job.name, endpoint] = /^(\w+Monitor\/)(.+)(\/\d+)$/.exec(job.name) ?? [];
@@ -79,7 +80,7 @@ function JobRow({ job, isFiltered }: { job: Job; isFiltered: boolean }) {
             </span>
           </button>
         </td>
-        <td class="num">{failing.length > 0 ? <b class="now">{`${whole(targets.length - failing.length)} of ${whole(targets.length)}`}</b> : whole(targets.length)}</td>
+        <td class="num">{nUp < targets.length ? <b class={failing.length > 0 ? "now" : ""}>{`${whole(nUp)} of ${whole(targets.length)}`}</b> : whole(targets.length)}</td>
         <td class="wide-only">
           <Cells targets={targets} />
         </td>
@@ -93,7 +94,7 @@ function JobRow({ job, isFiltered }: { job: Job; isFiltered: boolean }) {
         <tr class="sub">
           <td colSpan={6}>
             <button type="button" class="link second" onClick={() => setChoice(true)}>
-              {whole(targets.length - failing.length)} that {targets.length - failing.length === 1 ? "is" : "are"} up
+              {whole(targets.length - failing.length)} that {targets.length - failing.length === 1 ? "does" : "do"} not fail
             </button>
           </td>
         </tr>

@@ -1,10 +1,10 @@
 // What is not being scraped, and why?
 import { useMemo } from "preact/hooks";
-import { get } from "../../core/api";
+import { get, teamName } from "../../core/api";
 import { doubtOf, emptyJobsOf, loadFailingMechanisms, loadJobNames } from "../../core/discovery";
 import { capital, count, list, whole } from "../../core/format";
 import { useLoad } from "../../core/load";
-import { param, place } from "../../core/place";
+import { link, param, place } from "../../core/place";
 import { numbersBy } from "../../core/promql";
 import { now } from "../../core/range";
 import { allScrapedText, nameOf, type Target, type Targets as Data } from "../../core/targets";
@@ -25,15 +25,18 @@ type Show = "all" | "failing" | "dropped";
 
 export function Targets() {
   const { data, error } = useLoad(String(now.value), async (signal) => {
-    const [targets, samples, names, mechanisms] = await Promise.all([
+    const [targets, samples, names, mechanisms, down] = await Promise.all([
       get<Data>("targets", { state: "active" }, signal),
       numbersBy("job", "max by (job) (scrape_samples_scraped)", now.value, signal),
       loadJobNames(signal),
       loadFailingMechanisms(now.value, signal),
+      numbersBy("job", "count by (job) (up == 0)", now.value, signal),
     ]);
+    // The navigation and the Overview also count the failing targets of those who push.
+    for (const { labels } of targets.data.activeTargets) down.delete(labels.job ?? "");
     const emptyJobs = emptyJobsOf(names, targets.data.activeTargets);
     const jobs = [...jobsOf(targets.data.activeTargets, samples), ...emptyJobs.map((name): Job => ({ name, targets: [], failing: [] }))];
-    return { ...targets, jobs, isFailing: mechanisms.length > 0, doubt: doubtOf({ emptyJobs, failing: mechanisms }) };
+    return { ...targets, jobs, nEmpty: emptyJobs.length, downElsewhere: [...down.keys()], isFailing: mechanisms.length > 0, doubt: doubtOf({ emptyJobs, failing: mechanisms }) };
   });
   // Prometheus' links name a job in `pool` or `scrapePool`.
   const { params, name } = place.value;
@@ -45,10 +48,15 @@ export function Targets() {
   const shown = show === "failing" ? found.filter((job) => job.failing.length > 0) : found;
   return (
     <>
-      <Sentence all={data.data.activeTargets} failing={failing} doubt={data.doubt} />
+      <Sentence all={data.data.activeTargets} failing={failing} nEmpty={data.nEmpty} doubt={data.doubt} />
       {data.isFailing && data.data.activeTargets.length > 0 && (
         <Note level="soon" title="Discovery">
           {data.doubt}
+        </Note>
+      )}
+      {data.downElsewhere.length > 0 && (
+        <Note level="soon" title="Not scraped here" action={<a class="push" href={link("query", { "g0.expr": "up == 0", "g0.tab": "table" })}>Show them</a>}>
+          Targets of {list(data.downElsewhere)} are down. If another server scrapes them and sends the samples, it has their errors.
         </Note>
       )}
       {data.warnings.map((text) => (
@@ -100,16 +108,17 @@ function narrowed(job: Job, filter: string): Job | undefined {
   return targets.length > 0 ? { ...job, targets, failing: job.failing.filter(matches) } : undefined;
 }
 
-function Sentence({ all, failing, doubt }: { all: Target[]; failing: Job[]; doubt: string }) {
+function Sentence({ all, failing, nEmpty, doubt }: { all: Target[]; failing: Job[]; nEmpty: number; doubt: string }) {
   const down = failing.flatMap((job) => job.failing);
   const nUp = all.filter(({ health }) => health === "up").length;
   const [first] = down;
-  if (all.length === 0) return <Answer more={doubt || "Add a job to the configuration."}>Nothing is scraped yet.</Answer>;
-  if (nUp === all.length) return <Answer>{allScrapedText(nUp)}</Answer>;
+  if (all.length === 0 && teamName.value) return <Answer more={doubt}>{allScrapedText(0)}</Answer>;
+  if (all.length === 0) return <Answer more={doubt || "To scrape something, add a job to the configuration."}>Pleiades has no targets.</Answer>;
+  if (nUp === all.length) return <Answer more={nEmpty > 0 && `${capital(count(nEmpty, "job has", "jobs have"))} no targets.`}>{allScrapedText(nUp)}</Answer>;
   const jobs = list([...new Set(down.map(({ labels, scrapePool }) => labels["job"] ?? scrapePool))]);
   const who = first && down.length === 1 ? `${nameOf(first)} fails` : `${capital(count(down.length, "target"))} of ${jobs} fail`;
   return (
-    <Answer more={first ? `${who}.` : "The others wait for their first scrape."}>
+    <Answer more={first ? `${who}.` : `${capital(count(all.length - nUp, "waits for its", "wait for their"))} first scrape.`}>
       {whole(nUp)} of {whole(all.length)} targets {nUp === 1 ? "is" : "are"} scraped.
     </Answer>
   );
