@@ -30,7 +30,7 @@ export function Changes() {
             {more && <p class="cut">{more}</p>}
           </li>
         ))}
-        {all.length === 0 && <li class="none">{areChangesLoaded.value ? "No restart, rollout or reload was seen in the last 24 hours." : "…"}</li>}
+        {all.length === 0 && <li class="none">{areChangesLoaded.value ? "Nothing found in the metrics of the last 24 hours." : "…"}</li>}
       </ol>
     </Panel>
   );

@@ -38,7 +38,7 @@ export function Groups({ kinds: wanted, title }: { kinds?: Kind[]; title?: strin
   const fixed = wanted?.find((label) => known?.kinds.some(([other]) => other === label));
   const isOffered = known?.kinds.some(([label]) => label === choice);
   const kind = fixed ?? ((isOffered && choice) || known?.first?.[0] || "job");
-  const { data: table } = useLoad(known ? `${kind} ${now.value}` : null, (signal) => loadGroups(kind, known?.metrics ?? new Set(), now.peek(), signal));
+  const { data: table } = useLoad(known ? `${kind} ${known.metrics.size} ${now.value}` : null, (signal) => loadGroups(kind, known?.metrics ?? new Set(), now.peek(), signal));
   const name = KINDS.find(([label]) => label === kind)?.[1] ?? "";
   if (!table) return <Skeleton />;
   const formats = table.columns.map(({ unit }, i) => columnFormat(table.groups.map(({ values }) => values[i]), unit));
