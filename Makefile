@@ -1,6 +1,7 @@
 # setup         Install packages, RocksDB and jemalloc once, and write .cargo/config.toml. ROCKSDB=source takes nothing from conda-forge.
 # build         Build bin/pleiades with its web UI. PROFILE=release is for other machines, and PROFILE=profiling keeps line numbers for profilers.
 # package       Build a tarball and a Debian package in dist/.
+# demo          Run a cluster that monitors a made-up shop during an incident. WEB=host:port
 # run           Run a local cluster in the foreground. CONFIG=prometheus.yml, DATA=dir, WEB=host:port
 # test          Run the quick tests: those of each crate of the product, and one cluster of real processes.
 # test-all      Run test, test-slow and test-scripts.
@@ -30,7 +31,7 @@
 # screenshots   Take screenshots of every page of the web UI into ui/screenshots.
 # verify        Check formatting, lints and types, and run cargo-deny if it is installed.
 # fix           Format the code and apply clippy's suggestions.
-.PHONY: setup build loadtest package run test test-all test-slow test-scripts test-tools long-test conformance kills soak chaos age twin upgrade attack differential bench sim mutations fuzz chart test-chart manifests image test-image ui ui-test screenshots verify fix clean
+.PHONY: setup build loadtest package demo run test test-all test-slow test-scripts test-tools long-test conformance kills soak chaos age twin upgrade attack differential bench sim mutations fuzz chart test-chart manifests image test-image ui ui-test screenshots verify fix clean
 # The tiers of tests would disturb each other.
 .NOTPARALLEL:
 
@@ -76,6 +77,9 @@ loadtest: build
 package:
 	@$(MAKE) --no-print-directory build ui PROFILE=release
 	@scripts/package
+
+demo: build
+	@exec bin/pleiades demo --web.listen-address $(WEB)
 
 run: build
 	@echo "==> Starting the cluster (about 15 seconds)"

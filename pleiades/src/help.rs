@@ -5,7 +5,7 @@ use crate::Cli;
 
 /// The groups of `pleiades --help`, each with the names of its commands.
 const GROUPS: &[(&str, &str)] = &[
-    ("Run Pleiades", "all local"),
+    ("Run Pleiades", "demo all local"),
     (
         "Run one role of a cluster",
         "discoverer ingester querier ruler",

@@ -6,6 +6,7 @@
 mod api;
 mod client;
 mod data_dir;
+mod demo;
 mod help;
 mod migrate;
 mod openmetrics;
@@ -51,6 +52,8 @@ struct Cli {
 enum Command {
     /// Run every role in one process, with Prometheus' flags.
     All(all::All),
+    /// Try Pleiades: run a cluster that monitors a made-up shop during an incident.
+    Demo(demo::Demo),
     /// Run a discoverer, which finds targets and assigns them to ingesters.
     Discoverer(WithMemory<discoverer::Args>),
     /// Run an ingester, which scrapes targets and stores their samples.
@@ -177,6 +180,7 @@ pub async fn main() -> ExitCode {
     }
     let result = match cli.command {
         Command::All(args) => all::run(args, &matches).await,
+        Command::Demo(args) => demo::run(args, &cli.telemetry).await,
         Command::Discoverer(role) => roles::discoverer(role.args, role.memory).await,
         Command::Ingester(role) => roles::ingester(role.args, role.memory).await,
         Command::Querier(role) => {

@@ -1,11 +1,11 @@
-// Takes screenshots of every view of the simulated shop into screenshots/.
+// Takes screenshots of every view of the demo into screenshots/.
 import { fileURLToPath } from "node:url";
 import { openSession, withBrowser } from "../test/browser/session.mjs";
 import { inEachAppearance, VIEWS } from "../test/browser/views.mjs";
-import { startShop, withCluster } from "../test/shop/cluster.mjs";
+import { startDemo, withCluster } from "../test/browser/cluster.mjs";
 
 await withCluster(async (cluster) => {
-  await startShop(cluster);
+  await startDemo(cluster);
   await withBrowser(async (browser) => {
     const session = await openSession(browser, cluster.url);
     for (const [name, view] of Object.entries(VIEWS)) {

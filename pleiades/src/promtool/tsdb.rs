@@ -12,6 +12,8 @@ mod open;
 mod rules;
 mod verify;
 
+pub(crate) use destination::Destination;
+
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};

@@ -10,7 +10,7 @@ mod processes;
 mod ready;
 mod roster;
 mod settle;
-mod supervisor;
+pub(crate) mod supervisor;
 
 use std::path::{Path, PathBuf};
 
@@ -133,7 +133,7 @@ pub(crate) struct Scale {
 /// Runs a command. The members that it starts log and trace according to `telemetry`.
 pub(crate) async fn run(command: Command, telemetry: &TelemetryArgs) -> anyhow::Result<()> {
     let (cluster, request) = match command {
-        Command::Up(up) => return supervisor::run(up, telemetry).await,
+        Command::Up(up) => return supervisor::up(up, telemetry).await,
         Command::Status(cluster) => return status(&cluster),
         Command::Kill(member) => (member.cluster, Request::Kill { id: member.id }),
         Command::Stop(member) => (member.cluster, Request::Stop { id: member.id }),

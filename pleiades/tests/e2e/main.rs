@@ -10,6 +10,7 @@ mod compare;
 mod config;
 mod crash;
 mod deletions;
+mod demo;
 mod export;
 mod flags;
 mod full;

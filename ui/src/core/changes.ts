@@ -17,6 +17,8 @@ export interface Change {
   isNamed: boolean;
   /** True if it is more often the effect of another change than a cause. */
   isEffect?: boolean;
+  /** The page that explains it. */
+  page?: "cardinality";
   /** The jobs, deployments and namespaces that it concerns. */
   names?: (string | undefined)[];
 }
@@ -72,7 +74,7 @@ function records({ values = [] }: Series): { at: number; value: number; before: 
 export function newSeries(sizes: Series): Change[] {
   return records(sizes)
     .filter(({ value, before }) => value - before >= JUMP.series && value >= before * JUMP.factor)
-    .map(({ at, value, before }) => ({ at, text: `${sizes.metric["job"]} added ${short(value - before)} series`, more: `It had ${short(before)} before`, isNamed: true, isEffect: true }));
+    .map(({ at, value, before }) => ({ at, text: `${sizes.metric["job"]} added ${short(value - before)} series`, more: `It had ${short(before)} before`, isNamed: true, isEffect: true, page: "cardinality" }));
 }
 
 /** Returns the ingesters that joined, left or became unhealthy. */

@@ -1,8 +1,9 @@
 // The browser tests of `make ui-test`.
 import assert from "node:assert/strict";
 import test from "node:test";
-import { startShop, withCluster } from "../shop/cluster.mjs";
+import { startDemo, withCluster } from "./cluster.mjs";
 import { backtests } from "./backtests.mjs";
+import { claims } from "./claims.mjs";
 import { essentials } from "./essentials.mjs";
 import { oneProcess } from "./oneProcess.mjs";
 import { pages } from "./pages.mjs";
@@ -36,9 +37,9 @@ const failures = {
   },
 };
 
-test("a shop with history", (parent) =>
+test("the demo", (parent) =>
   withCluster(async (cluster) => {
-    await startShop(cluster);
+    await startDemo(cluster);
     await runChecks(parent, cluster, { ...essentials, ...backtests, ...pages, ...queries, ...failures });
   }));
 
@@ -56,5 +57,7 @@ test("the cluster of make run", (parent) =>
   }));
 
 test("pleiades all", oneProcess);
+
+test("the sentences of the pages", claims);
 
 test("teams", teams);

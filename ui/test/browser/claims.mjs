@@ -1,12 +1,8 @@
 // Holds the headlines, counts and advice of the pages against the API of `pleiades all`, in situations that are easy to describe wrongly.
 import assert from "node:assert/strict";
-import { once } from "node:events";
 import { renameSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
-import { eventually, withCluster } from "../shop/cluster.mjs";
-import { serve } from "../shop/servers.mjs";
+import { BINARY, eventually, freePort, serve, withCluster } from "./cluster.mjs";
 import { queryPath, runChecks } from "./session.mjs";
 
 /**
@@ -205,9 +201,9 @@ const PROCESSES = [
     "a team without data": (session) => hold(session, CLAIMS.emptyTeam, "empty"),
 
     async "a failed reload shows its reason"({ page, open, sees, cluster }) {
-      await configure(cluster, { "<b>": 1 }, 500);
+      await configure(cluster, { scrape_config: 1 }, 500);
       await cluster.until("notifications", (notices) => notices.length > 0);
-      await cluster.until("status/config", ({ reloadError }) => reloadError?.includes("<b>"));
+      await cluster.until("status/config", ({ reloadError }) => reloadError?.includes("line 1: field scrape_config not found"));
       await open("/targets");
       await sees("Configuration reload has failed. The previous configuration stays in force.");
       assert.equal(await page.locator(".banners code").innerText(), (await api(cluster, "status/config")).reloadError);
@@ -218,16 +214,9 @@ const PROCESSES = [
 
 /** Starts `pleiades all` without any job, on a port below those that the system assigns to connections. */
 async function start(cluster) {
-  const address = await eventually(async () => {
-    const port = 10_000 + Math.floor(Math.random() * 10_000);
-    const server = createServer().listen(port, "127.0.0.1");
-    await once(server, "listening");
-    await once(server.close(), "close");
-    return `127.0.0.1:${port}`;
-  });
-  const binary = process.env.PLEIADES ?? fileURLToPath(new URL("../../../bin/pleiades", import.meta.url));
+  const address = `127.0.0.1:${await freePort()}`;
   cluster.url = `http://${address}`;
-  cluster.spawn(binary, ["all", `--web.listen-address=${address}`, "--config.file=prometheus.yml", "--config.auto-reload=false", "--teams.file=teams.yml", "--web.enable-lifecycle", "--web.enable-otlp-receiver"]);
+  cluster.spawn(BINARY, ["all", `--web.listen-address=${address}`, "--config.file=prometheus.yml", "--config.auto-reload=false", "--teams.file=teams.yml", "--web.enable-lifecycle", "--web.enable-otlp-receiver"]);
   await eventually(async () => assert.ok((await fetch(`${cluster.url}/-/ready`)).ok, cluster.output));
 }
 

@@ -1,8 +1,23 @@
-// Checks that need no history and little CPU time.
+// Checks of the demo that need little CPU time.
 import assert from "node:assert/strict";
-import { eventually } from "../shop/cluster.mjs";
+import { eventually } from "./cluster.mjs";
 
 export const essentials = {
+  async "the Overview leads to the firing alert, the missing target and the growing metric"({ page, open, sees }) {
+    const lookInto = (name) => page.locator(".alert", { hasText: name }).getByRole("link").last().click();
+    await open("/");
+    await sees("The shop and its data are made up.");
+    await sees("after checkout-api rolled out");
+    await lookInto("HighErrorRate");
+    await page.locator(".legend").getByText("checkout-api").waitFor();
+    await page.goBack();
+    await lookInto("TargetMissing");
+    await sees("wants indexer");
+    await page.goBack();
+    await page.getByRole("link", { name: /checkout-api added .* series/ }).click();
+    await page.getByRole("row", { name: /http_client_requests_total .*\+99\d/ }).waitFor();
+  },
+
   async "the keyboard opens every page"({ page, open, sees }) {
     await open("/licenses");
     await sees("uplot");
@@ -103,7 +118,7 @@ export const essentials = {
     await explains("export", "One pending pod in reports", "The pod has no IP address");
     await explains("mainframe-bridge", "reports it in legacy", "Discovery does not watch it");
     await explains("nonsense", "No discovery has found nonsense");
-    await explains("payments-worker", "Assigned to ingester-", "nothing listens on port 9.");
+    await explains("payments-worker", "Assigned to ingester-", /nothing listens on port \d+\./);
     await click("All relabeling steps");
     await panel.getByText("version=5.3.0", { exact: true }).waitFor();
   },
@@ -111,7 +126,7 @@ export const essentials = {
   async "alerts have their receivers and silences"({ page, open, sees, click }) {
     await open("/alerts");
     await page.getByRole("row", { name: /Firing HighErrorRate.* shop-oncall/ }).waitFor();
-    await page.getByRole("row", { name: /Silenced NodeNotReady.* a.novak: node is replaced/ }).waitFor();
+    await page.getByRole("row", { name: /Silenced NodeNotReady.* platform: node is replaced/ }).waitFor();
     await click("Silences 1");
     await sees("node=node-10");
   },

@@ -1,7 +1,6 @@
 // Checks of `pleiades all --shadow` with a node exporter.
 import assert from "node:assert/strict";
-import { withCluster } from "../shop/cluster.mjs";
-import { serve } from "../shop/servers.mjs";
+import { serve, withCluster } from "./cluster.mjs";
 import { runChecks } from "./session.mjs";
 
 const nodeMetrics = () => `node_cpu_seconds_total{cpu="0",mode="idle"} 1

@@ -1,7 +1,7 @@
 // Checks of all pages except Query.
 import assert from "node:assert/strict";
 import { request as forward } from "node:http";
-import { serve } from "../shop/servers.mjs";
+import { serve } from "./cluster.mjs";
 import { inEachAppearance, VIEWS } from "./views.mjs";
 
 const isAccessible = (view) => (session) =>
@@ -24,7 +24,7 @@ export const pages = {
   },
 
   async "the keyboard opens rows"({ page, open, sees, assertAccessible }) {
-    const rows = { "/alerts": "Look into it", "/service-discovery": "drops it", "/targets": "Found with", "/rules": "ingesters answered", "/cardinality": "SlowRequests", "/explore": /catalog-api (is as|differ)/ };
+    const rows = { "/alerts": "Look into it", "/service-discovery": "drops it", "/targets": "Found with", "/rules": "ingesters answered", "/cardinality": "SlowRequests", "/explore": "metrics of checkout-api differ" };
     for (const [path, text] of Object.entries(rows)) {
       await open(path);
       await page.locator("[data-row]").nth(2).waitFor();
@@ -67,7 +67,7 @@ export const pages = {
 
   async "a metric has its growth since yesterday"({ page, open }) {
     await open("/cardinality?search=client_requests");
-    await page.getByRole("row", { name: /http_client_requests_total .*\+1\s000/ }).waitFor();
+    await page.getByRole("row", { name: /http_client_requests_total .*\+99\d/ }).waitFor();
     await page.getByRole("row", { name: /^path .* 1\s002 2$/ }).waitFor();
   },
 

@@ -1,6 +1,6 @@
 // Checks of the Query page.
 import assert from "node:assert/strict";
-import { eventually } from "../shop/cluster.mjs";
+import { eventually } from "./cluster.mjs";
 import { queryPath } from "./session.mjs";
 
 export const queries = {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import axe from "axe-core";
 import { chromium } from "playwright-core";
-import { PATIENCE } from "../shop/cluster.mjs";
+import { PATIENCE } from "./cluster.mjs";
 
 export const queryPath = (...expressions) => `/query?${new URLSearchParams(expressions.map((text, i) => [`g${i}.expr`, text]))}`;
 

@@ -3,8 +3,7 @@ import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { json } from "node:stream/consumers";
-import { withCluster } from "../shop/cluster.mjs";
-import { serve } from "../shop/servers.mjs";
+import { serve, withCluster } from "./cluster.mjs";
 import { queryPath, runChecks } from "./session.mjs";
 
 const PASSWORD = "secret";

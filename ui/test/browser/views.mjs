@@ -1,4 +1,4 @@
-// Every view of the shop with history: its path, and a text that appears when it is loaded.
+// Every view of the demo: its path, and a text that appears when it is loaded.
 import { queryPath } from "./session.mjs";
 
 const ERRORS = `100 * sum by (job, version) (rate(http_requests_total{namespace="checkout", code=~"5.."}[5m]))
@@ -12,14 +12,14 @@ export const VIEWS = {
   table: ["/graph?g0.expr=container_memory_working_set_bytes&g0.tab=1", "These series share"],
   explore: ["/explore?namespace=checkout&job=checkout-api&split=version", "differ from yesterday"],
   targets: ["/targets?missing=search-indexer", "comes closest"],
-  alerts: ["/alerts", "fired 6 times this week"],
-  backtest: [`/alerts?${new URLSearchParams({ rule: ERROR_RULE, days: 1, threshold: 2.2, for: "15m" })}`, "Changed"],
+  alerts: ["/alerts", "times this week"],
+  backtest: [`/alerts?${new URLSearchParams({ rule: ERROR_RULE, days: 1, threshold: 4, for: "15m" })}`, "Changed"],
   unmatched: ["/alerts?show=unmatched", "the closest is"],
   rules: ["/rules", "job:http_requests:rate5m"],
   cardinality: ["/tsdb-status", "The job checkout-api added"],
   queries: ["/queries", "Most expensive"],
   cluster: ["/cluster", "Every shard"],
-  status: ["/status", "annotated-pods"],
+  status: ["/status", "podMonitor/search/indexer/0"],
 };
 
 const APPEARANCES = {

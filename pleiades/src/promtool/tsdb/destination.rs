@@ -8,7 +8,7 @@ use tsdb::{Tsdb, TsdbError};
 use super::open;
 
 /// A database, with an account of the samples that it was given.
-pub(super) struct Destination {
+pub(crate) struct Destination {
     db: Tsdb,
     n_samples: u64,
     n_rejected: u64,
@@ -17,7 +17,7 @@ pub(super) struct Destination {
 }
 
 impl Destination {
-    pub(super) fn open(path: &Path) -> anyhow::Result<Self> {
+    pub(crate) fn open(path: &Path) -> anyhow::Result<Self> {
         Ok(Self {
             db: open::or_new(path)?,
             n_samples: 0,
@@ -27,7 +27,7 @@ impl Destination {
     }
 
     /// Stores `all` durably.
-    pub(super) fn store(&mut self, all: Vec<Series>) -> Result<(), TsdbError> {
+    pub(crate) fn store(&mut self, all: Vec<Series>) -> Result<(), TsdbError> {
         let now = open::now();
         self.db.set_clock(now);
         if let Some(newest) = all.iter().flat_map(Series::points).map(|(at, _)| at).max() {
@@ -41,12 +41,12 @@ impl Destination {
         Ok(())
     }
 
-    pub(super) const fn n_stored(&self) -> u64 {
+    pub(crate) const fn n_stored(&self) -> u64 {
         self.n_samples - self.n_rejected
     }
 
     /// Returns the database, or fails if it has rejected any sample.
-    pub(super) fn finish(self) -> anyhow::Result<Tsdb> {
+    pub(crate) fn finish(self) -> anyhow::Result<Tsdb> {
         self.db.compact(open::now())?;
         match self.first_rejection {
             None => Ok(self.db),

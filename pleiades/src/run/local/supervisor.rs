@@ -2,7 +2,7 @@
 use std::{collections::BTreeSet, fs, path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, bail};
-use clap::Args;
+use clap::{Args, FromArgMatches as _};
 use runtime::TelemetryArgs;
 use rustix::process::Signal;
 use tokio::sync::mpsc;
@@ -62,16 +62,33 @@ pub(crate) struct Up {
     shadow_remote_write: bool,
 }
 
+impl Up {
+    pub(crate) fn from_flags(flags: impl IntoIterator<Item = String>) -> Result<Self, clap::Error> {
+        let command = Self::augment_args(clap::Command::new("up").no_binary_name(true));
+        Self::from_arg_matches(&command.try_get_matches_from(flags)?)
+    }
+}
+
 /// Runs the cluster until SIGTERM or Ctrl-C.
-pub(super) async fn run(up: Up, telemetry: &TelemetryArgs) -> anyhow::Result<()> {
+pub(super) async fn up(up: Up, telemetry: &TelemetryArgs) -> anyhow::Result<()> {
+    let stop = CancellationToken::new();
+    tokio::spawn(shutdown::on_signal(stop.clone()));
+    run(up, telemetry, stop, async |summary| summary).await
+}
+
+/// Runs the cluster until `stop`. When all members are ready, `greeting` turns a summary of the cluster into the text to print.
+pub(crate) async fn run(
+    up: Up,
+    telemetry: &TelemetryArgs,
+    stop: CancellationToken,
+    greeting: impl AsyncFnOnce(String) -> String,
+) -> anyhow::Result<()> {
     fs::create_dir_all(&up.data_dir)
         .with_context(|| format!("create {}", up.data_dir.display()))?;
     let data_dir = up.data_dir.canonicalize()?;
     let listener = control::listen(&data_dir).await?;
     let mut cluster = Cluster::prepare(&up, data_dir, telemetry)?;
 
-    let stop = CancellationToken::new();
-    tokio::spawn(shutdown::on_signal(stop.clone()));
     let (sender, mut requests) = mpsc::channel(1);
     tokio::spawn(control::serve(listener, sender));
 
@@ -79,19 +96,20 @@ pub(super) async fn run(up: Up, telemetry: &TelemetryArgs) -> anyhow::Result<()>
         for id in cluster.processes.ids() {
             cluster.processes.spawn(&id)?;
         }
-        cluster.processes.wait_until_all_running().await
+        cluster.processes.wait_until_all_running().await?;
+        let summary = format!(
+            "{}\nconfiguration: {}\nweb interface: http://{}",
+            cluster.processes.roster.table(),
+            cluster.processes.settings.config_file.display(),
+            up.web_listen_address
+        );
+        anyhow::Ok(greeting(summary).await)
     };
     tokio::select! {
         biased;
         () = stop.cancelled() => {}
         started = starting => match started {
-            Ok(()) => {
-                print(&cluster.processes.roster.table());
-                let config_file = cluster.processes.settings.config_file.display();
-                print(&format!("configuration: {config_file}"));
-                print(&format!("web interface: http://{}", up.web_listen_address));
-                print("ready");
-            }
+            Ok(text) => print(&format!("{text}\nready")),
             Err(error) => {
                 cluster.processes.stop_all().await?;
                 return Err(error);

@@ -43,6 +43,8 @@ function Row({ alert, rule, level, threshold }: ActiveAlert) {
   const { summary, description, message } = alert.annotations;
   const text = summary ?? description ?? message ?? subjectOf(alert).map(([, value]) => value).join(", ");
   const isPending = alert.state === "pending" && !!rule.duration;
+  // A graph of `absent` says nothing about the reason.
+  const missing = rule.query.startsWith("absent(up{") && alert.labels["job"];
   return (
     <div class="alert" data-row>
       <Badge level={level}>
@@ -57,7 +59,7 @@ function Row({ alert, rule, level, threshold }: ActiveAlert) {
       {values ? <Spark values={values} limit={threshold?.limit} width={150} height={28} /> : <span class="spark" />}
       <span class="num">{quantity(parseValue(alert.value), unit)}</span>
       <span class="num second since">{isPending ? `${elapsed(since)} of ${duration(rule.duration ?? 0)}` : elapsed(since)}</span>
-      <a class={`button ${level === "now" ? "" : "plain"}`} href={link("query", { "g0.expr": expression })}>
+      <a class={`button ${level === "now" ? "" : "plain"}`} href={missing ? link("targets", { missing }) : link("query", { "g0.expr": expression })}>
         Look into it
       </a>
     </div>

@@ -3,6 +3,7 @@ import { useState } from "preact/hooks";
 import { clock } from "../../core/clock";
 import { areChangesLoaded, changes } from "../../core/day";
 import { capital } from "../../core/format";
+import { link } from "../../core/place";
 import { Panel } from "../../parts/basics";
 
 const FEW = 7;
@@ -23,10 +24,10 @@ export function Changes() {
       }
     >
       <ol class="changes">
-        {shown.map(({ at, text, more, isNamed }) => (
+        {shown.map(({ at, text, more, isNamed, page }) => (
           <li key={`${at} ${text}`}>
             <time>{clock(at)}</time>
-            <b>{isNamed ? text : capital(text)}</b>
+            <b>{page ? <a href={link(page)}>{text}</a> : isNamed ? text : capital(text)}</b>
             {more && <p class="cut">{more}</p>}
           </li>
         ))}

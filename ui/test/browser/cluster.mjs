@@ -1,19 +1,15 @@
-// Runs `pleiades local` and an Alertmanager. PLEIADES is the path of the binary.
+// Runs Pleiades and the servers around it. PLEIADES is the path of the binary.
 import { execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { cpSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
+import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { configuration } from "./configuration.mjs";
-import { writeHistory } from "./history.mjs";
-import { createPods } from "./pods.mjs";
-import { startKubernetes } from "./servers.mjs";
 
-const BINARY = process.env.PLEIADES ?? fileURLToPath(new URL("../../../bin/pleiades", import.meta.url));
+export const BINARY = process.env.PLEIADES ?? fileURLToPath(new URL("../../../bin/pleiades", import.meta.url));
 /** The time after which a wait fails, in milliseconds. It is long enough for a busy machine. */
 export const PATIENCE = 120_000;
 
@@ -29,7 +25,7 @@ export async function eventually(check) {
 }
 
 /** Returns a free port below the range from which the system assigns ports to connections. */
-async function freePort() {
+export async function freePort() {
   return eventually(async () => {
     const port = 10_000 + Math.floor(Math.random() * 10_000);
     const server = createServer().listen(port, "127.0.0.1");
@@ -37,6 +33,13 @@ async function freePort() {
     await once(server.close(), "close");
     return port;
   });
+}
+
+/** Serves on a free port until the process ends, and returns the port. */
+export async function serve(handle) {
+  const server = createServer(handle).on("connection", (socket) => socket.unref());
+  await once(server.listen(0, "127.0.0.1"), "listening");
+  return server.unref().address().port;
 }
 
 class Cluster {
@@ -58,10 +61,10 @@ class Cluster {
     return promisify(execFile)(BINARY, command.split(" "), { cwd: this.directory });
   }
 
-  async start(flags) {
+  async start(flags, command = ["local", "up"]) {
     const address = `127.0.0.1:${await freePort()}`;
     this.url = `http://${address}`;
-    this.spawn(BINARY, ["local", "up", `--web.listen-address=${address}`, ...flags]);
+    this.spawn(BINARY, [...command, `--web.listen-address=${address}`, ...flags]);
     await eventually(() => {
       if (!/^ready$/m.test(this.output)) throw new Error(`the cluster is not ready:\n${this.output}`);
     });
@@ -104,23 +107,21 @@ export async function withCluster(use) {
   }
 }
 
-/** Monitors the shop, and waits until its alerts are in the Alertmanager. A small shop has few members and pods, and no history. */
-export async function startShop(cluster, { isSmall = false } = {}) {
-  const path = (name) => join(cluster.directory, name);
-  const pods = createPods(isSmall);
-  if (!isSmall) {
-    writeHistory(path("history.om"), pods);
-    await cluster.run("tsdb create-blocks-from openmetrics history.om history");
-    for (const i of [0, 1, 2]) cpSync(path("history"), path(`data/ingester-${i}`), { recursive: true });
-  }
-  const [kubernetes, alertmanager] = [await startKubernetes(pods), await freePort()];
-  const files = configuration({ pods, kubernetes, alertmanager, interval: isSmall ? "5s" : "15s" });
-  for (const [name, text] of Object.entries(files)) writeFileSync(path(name), text);
+const ROUTES = `
+route: {receiver: platform, routes: [{matchers: [team=checkout], receiver: shop-oncall}]}
+receivers: [{name: platform}, {name: shop-oncall}]
+`;
+
+/** Starts `pleiades demo` with an Alertmanager, and waits until the alerts have arrived there. */
+export async function startDemo(cluster) {
+  const alertmanager = await freePort();
+  writeFileSync(join(cluster.directory, "alertmanager.yml"), ROUTES);
   cluster.spawn("prometheus-alertmanager", ["--config.file=alertmanager.yml", "--storage.path=alertmanager", "--cluster.listen-address=", `--web.listen-address=127.0.0.1:${alertmanager}`]);
   await eventually(() => silence(alertmanager));
-  await cluster.start([`--config.file=${path("prometheus.yml")}`, "--discoverers=1", ...(isSmall ? ["--ingesters=1", "--replication-factor=1"] : [])]);
-  await cluster.until("alerts/routing", ({ alerts }) => alerts.length >= 3);
-  await cluster.until("targets?state=active", ({ activeTargets }) => activeTargets.filter(({ health }) => health !== "up").length === 2);
+  await cluster.start([`--alertmanager=127.0.0.1:${alertmanager}`], ["demo"]);
+  // Commands such as `local kill` look for the cluster in ./data.
+  symlinkSync(/and data in (.*)/.exec(cluster.output)[1], join(cluster.directory, "data"));
+  await cluster.until("alerts/routing", ({ alerts }) => alerts.length >= 4);
 }
 
 async function silence(port) {
@@ -128,7 +129,7 @@ async function silence(port) {
     matchers: [{ name: "node", value: "node-10", isRegex: false }],
     startsAt: new Date(),
     endsAt: new Date(Date.now() + 2 * 3_600_000),
-    createdBy: "a.novak",
+    createdBy: "platform",
     comment: "node is replaced",
   });
   const response = await fetch(`http://127.0.0.1:${port}/api/v2/silences`, { method: "POST", headers: { "Content-Type": "application/json" }, body });
