@@ -97,6 +97,16 @@ impl PartialSeries {
         steps.zip(self.numbers.chunks_exact(width))
     }
 
+    /// Iterates over runs of consecutive steps, with `width` numbers for each step.
+    pub(crate) fn runs(&self, width: usize) -> impl Iterator<Item = (Range<usize>, &[f64])> {
+        let mut left = &self.numbers[..];
+        self.steps.chunk_by(|a, b| a + 1 == *b).map(move |steps| {
+            let (first, (numbers, rest)) = (steps[0] as usize, left.split_at(steps.len() * width));
+            left = rest;
+            (first..first + steps.len(), numbers)
+        })
+    }
+
     /// Returns true if all states have `width` numbers and belong to one of `n_steps` steps.
     pub(crate) fn is_valid(&self, width: usize, n_steps: usize) -> bool {
         let mut steps = self

@@ -62,9 +62,26 @@ impl Column {
         Self::new(floats, StepSet::with_room(&steps))
     }
 
+    /// Returns a column with the items of `values`, which has one for each of `steps`.
+    #[inline]
+    pub(crate) fn of_floats(
+        steps: Range<usize>,
+        values: impl Iterator<Item = Option<f64>>,
+    ) -> Self {
+        let mut present = StepSet::of_range(&steps);
+        let mut floats = StepVec::filled(steps, 0.0);
+        for ((step, float), value) in floats.iter_mut().zip(values) {
+            match value {
+                Some(value) => *float = value,
+                None => present.remove(step),
+            }
+        }
+        Self::new(floats, present)
+    }
+
     /// Returns a column that has a float at every step.
     pub(crate) fn full(floats: Vec<f64>) -> Self {
-        let steps = StepSet::full(floats.len());
+        let steps = StepSet::of_range(&(0..floats.len()));
         Self::new(StepVec::new(0, floats), steps)
     }
 
@@ -230,12 +247,10 @@ impl Column {
     /// Replaces each float by `f(step, float)`, if that returns one, and removes all histograms.
     pub(crate) fn filter_map_floats(&mut self, f: impl Fn(usize, f64) -> Option<f64>) {
         self.histograms = None;
-        for i in self.floats.span() {
-            if self.float_steps.contains(i) {
-                match f(i, self.floats[i]) {
-                    Some(value) => self.floats[i] = value,
-                    None => self.float_steps.remove(i),
-                }
+        for (step, float) in self.floats.iter_mut() {
+            match f(step, *float) {
+                Some(value) => *float = value,
+                None => self.float_steps.remove(step),
             }
         }
     }

@@ -1,7 +1,7 @@
 //! The instants at which an expression is evaluated.
 use std::ops::Range;
 
-use model::{HistogramSample, Millis, Sample, Steps};
+use model::{HistogramSample, Millis, Sample, Steps, Timestamp};
 
 use super::sample_stats::StepAccounting;
 use crate::plan::{QueryOptions, selections::next_multiple, tree::ReferenceTime};
@@ -111,6 +111,26 @@ impl Grid {
             ..self
         }
     }
+}
+
+/// Returns how many of `samples` are at `time` or before it, given that the first `n` are. `at` returns the time of a sample.
+#[inline(always)]
+pub(super) fn count_until<S>(
+    samples: &[S],
+    mut n: usize,
+    time: i64,
+    at: impl Fn(&S) -> Timestamp,
+) -> usize {
+    let is_reached = |sample: &&S| at(sample).as_millis() <= time;
+    // A branch for each sample would often be mispredicted, since jitter varies the number of samples per step.
+    while let Some(next) = samples[n..].first_chunk::<6>() {
+        let n_reached = next.iter().filter(is_reached).count();
+        n += n_reached;
+        if n_reached < next.len() {
+            return n;
+        }
+    }
+    n + samples[n..].iter().take_while(is_reached).count()
 }
 
 /// Returns the times of the first and the last sample in milliseconds, if there is any.

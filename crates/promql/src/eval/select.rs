@@ -6,7 +6,7 @@ use model::{Labels, Series, is_stale_nan};
 use super::{
     EvalResult, Evaluator, Sink,
     column::{Column, EvalSeries},
-    grid::{Grid, lifetime},
+    grid::{Grid, count_until, lifetime},
     histogram_stats::without_buckets,
     merge::NameRemover,
 };
@@ -102,17 +102,22 @@ fn latest_samples(
         (time.saturating_sub(select.lookback.as_millis()), time)
     };
     let steps = grid.steps_between(lifetime(samples, &histograms), window);
-    let mut column = Column::over(steps.clone());
     // The numbers of samples up to the time of the step.
     let (mut n_floats, mut n_histograms) = (0, 0);
+    if field == SampleField::Value && histograms.is_empty() {
+        let values = steps.clone().map(|i| {
+            let (oldest, time) = window(grid.time(i));
+            n_floats = count_until(samples, n_floats, time, |sample| sample.at);
+            let latest = samples[..n_floats].last()?;
+            (latest.at.as_millis() > oldest && !is_stale_nan(latest.value)).then_some(latest.value)
+        });
+        return Column::of_floats(steps, values);
+    }
+    let mut column = Column::over(steps.clone());
     for i in steps {
         let (oldest, time) = window(grid.time(i));
-        while n_floats < samples.len() && samples[n_floats].at.as_millis() <= time {
-            n_floats += 1;
-        }
-        while n_histograms < histograms.len() && histograms[n_histograms].at.as_millis() <= time {
-            n_histograms += 1;
-        }
+        n_floats = count_until(samples, n_floats, time, |sample| sample.at);
+        n_histograms = count_until(&histograms, n_histograms, time, |sample| sample.at);
         let float = samples[..n_floats].last();
         let histogram = histograms[..n_histograms].last();
         let histogram = histogram.filter(|h| float.is_none_or(|f| h.at > f.at));

@@ -56,13 +56,14 @@ impl StepSet {
         }
     }
 
-    /// Returns a set that contains all of `n_steps` steps.
-    pub(crate) fn full(n_steps: usize) -> Self {
-        let all = 0..n_steps;
-        Self {
-            first_word: 0,
-            words: words_of(&all).map(|index| mask(&all, index)).collect(),
+    /// Returns the set of all `steps`.
+    #[inline]
+    pub(crate) fn of_range(steps: &Range<usize>) -> Self {
+        let mut set = Self::with_room(steps);
+        for (index, word) in words_of(steps).zip(&mut set.words) {
+            *word = mask(steps, index);
         }
+        set
     }
 
     /// Returns the number of steps in the set.
@@ -124,10 +125,23 @@ impl StepSet {
             .any(|(index, word)| self.word(index) & word != 0)
     }
 
-    /// Returns whether the two sets contain the same of `steps`.
-    pub(crate) fn equals_within(&self, other: &Self, steps: &Range<usize>) -> bool {
-        words_of(steps)
-            .all(|index| (self.word(index) ^ other.word(index)) & mask(steps, index) == 0)
+    /// Divides the set into ascending runs of consecutive steps, and calls `visit` with each run and whether `other` contains it.
+    #[inline]
+    pub(crate) fn for_each_run(&self, other: &Self, mut visit: impl FnMut(Range<usize>, bool)) {
+        for (index, mut left) in self.indexed() {
+            let common = other.word(index);
+            while left != 0 {
+                let bit = left.trailing_zeros();
+                let is_common = common >> bit & 1 == 1;
+                let alike = left & if is_common { common } else { !common };
+                let end = bit + (alike >> bit).trailing_ones();
+                left &= u64::MAX.unbounded_shl(end);
+                visit(
+                    index * 64 + bit as usize..index * 64 + end as usize,
+                    is_common,
+                );
+            }
+        }
     }
 
     /// Adds the steps of `other`.
@@ -244,9 +258,14 @@ mod tests {
             let span = numbers.first().zip(numbers.last()).map(|(first, last)| *first..last + 1);
             prop_assert_eq!((set.span(), set.count()), (span.unwrap_or(0..0), numbers.len()));
             let steps = start..start + len;
-            let are_equal = numbers.range(steps.clone()).eq(other_numbers.range(steps.clone()));
-            prop_assert_eq!(set.equals_within(&other, &steps), are_equal);
-            prop_assert!(StepSet::full(len).iter().eq(0..len));
+            let mut wide = StepSet::of_range(&steps);
+            prop_assert!(wide.iter().eq(steps));
+            wide.union(&set);
+            for (set, other) in [(&wide, &other), (&other, &wide), (&wide, &wide)] {
+                let mut visited = Vec::new();
+                set.for_each_run(other, |run, is_common| visited.extend(run.map(|step| (step, is_common))));
+                prop_assert_eq!(visited, Vec::from_iter(set.iter().map(|step| (step, other.contains(step)))));
+            }
         }
     }
 }

@@ -73,11 +73,6 @@ impl<T> StepVec<T> {
             items: self.items.iter().map(f).collect(),
         }
     }
-
-    /// Removes all items, and keeps the allocation.
-    pub(crate) fn clear(&mut self) {
-        self.items.clear();
-    }
 }
 
 impl<T: Clone> StepVec<T> {
@@ -98,13 +93,11 @@ impl<T: Clone> StepVec<T> {
         if steps.is_empty() {
             return;
         }
-        if self.items.is_empty() && !self.items.spilled() {
+        if self.items.is_empty() {
             *self = Self::filled(steps, filler);
             return;
         }
-        if self.items.is_empty() {
-            self.first = steps.start;
-        } else if steps.start < self.first {
+        if steps.start < self.first {
             let before = std::iter::repeat_n(filler.clone(), self.first - steps.start);
             self.items.insert_many(0, before);
             self.first = steps.start;

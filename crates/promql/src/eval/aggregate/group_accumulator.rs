@@ -1,5 +1,5 @@
 //! The accumulators of one group at all steps, for floats and native histograms.
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, ops::Range, sync::Arc};
 
 use model::Histogram;
 
@@ -17,7 +17,7 @@ use crate::{
         step_set::StepSet,
         step_vec::StepVec,
     },
-    partial::PartialSeries,
+    partial::{Numbers, PartialSeries},
 };
 
 /// Aggregates the series of one group.
@@ -57,7 +57,10 @@ impl<A: Accumulator> GroupAccumulator<A> {
         for (i, histogram) in column.histograms() {
             match A::HISTOGRAMS {
                 HistogramPolicy::Ignore(name) => notes.add(Note::IgnoredInAggregation(name)),
-                HistogramPolicy::Count => n_new += self.add_float(i, 0.0),
+                HistogramPolicy::Count => {
+                    let step = StepSet::of_range(&(i..i + 1));
+                    n_new += self.add_runs(&step, |_| std::iter::once(0.0), A::new, A::add);
+                }
                 HistogramPolicy::Sum | HistogramPolicy::Avg => {
                     if !self.histograms.contains_key(&i) {
                         n_new += histogram_size(histogram);
@@ -66,45 +69,34 @@ impl<A: Accumulator> GroupAccumulator<A> {
                 }
             }
         }
-        let span = column.float_steps().span();
-        if span.is_empty() {
-            return n_new;
-        }
-        self.floats.cover(span.clone(), A::EMPTY);
-        // Most series have values at the same steps as their group while they live. The accumulators of other steps are replaced before
-        // they are used.
-        if self.float_steps.equals_within(column.float_steps(), &span) {
-            let values = column.all_floats().slice(span.clone());
-            let accumulators = self.floats.slice_mut(span).iter_mut().zip(values);
-            accumulators.for_each(|(accumulator, value)| accumulator.add(*value));
-            return n_new;
-        }
-        for (i, value) in column.floats() {
-            if self.float_steps.contains(i) {
-                self.floats[i].add(value);
+        let values = |run| column.all_floats().slice(run).iter().copied();
+        n_new + self.add_runs(column.float_steps(), values, A::new, A::add)
+    }
+
+    /// Adds an item at each of `steps`, and returns how many of them had none before. `items` returns those of consecutive steps.
+    #[inline]
+    fn add_runs<I: Iterator>(
+        &mut self,
+        steps: &StepSet,
+        items: impl Fn(Range<usize>) -> I,
+        new: impl Fn(I::Item) -> A,
+        add: impl Fn(&mut A, I::Item),
+    ) -> usize {
+        let mut n_new = 0;
+        self.floats.cover(steps.span(), A::EMPTY);
+        steps.for_each_run(&self.float_steps, |run, has_items| {
+            let pairs = (self.floats.slice_mut(run.clone()).iter_mut()).zip(items(run.clone()));
+            if has_items {
+                pairs.for_each(|(accumulator, item)| add(accumulator, item));
             } else {
-                self.floats[i] = A::new(value);
-                n_new += 1;
+                pairs.for_each(|(accumulator, item)| *accumulator = new(item));
+                n_new += run.len();
             }
+        });
+        if n_new > 0 {
+            self.float_steps.union(steps);
         }
-        self.float_steps.union(column.float_steps());
         n_new
-    }
-
-    /// Adds a value at step `i`. Returns 1 if it is the first one there, and otherwise 0.
-    fn add_float(&mut self, i: usize, value: f64) -> usize {
-        if self.float_steps.contains(i) {
-            self.floats[i].add(value);
-            return 0;
-        }
-        self.set(i, A::new(value));
-        1
-    }
-
-    fn set(&mut self, i: usize, accumulator: A) {
-        self.floats.cover(i..i + 1, A::EMPTY);
-        self.floats[i] = accumulator;
-        self.float_steps.insert(i);
     }
 
     fn add_histogram(&mut self, i: usize, histogram: &Histogram, metric: &str, notes: &mut Notes) {
@@ -179,10 +171,14 @@ impl<A: Mergeable> GroupAccumulator<A> {
     /// Writes the state into `series`.
     pub(super) fn write(&self, series: &mut PartialSeries) -> EvalResult {
         self.check_mergeable()?;
-        for i in self.float_steps.iter() {
-            series.steps.push(i as u32);
-            self.floats[i].write(&mut series.numbers);
-        }
+        let n_steps = self.float_steps.count();
+        series.steps.reserve_exact(n_steps);
+        series.numbers = Numbers::from_elem(0.0, n_steps * A::WIDTH);
+        self.float_steps.for_each_run(&self.float_steps, |run, _| {
+            let states = series.numbers[series.steps.len() * A::WIDTH..].chunks_exact_mut(A::WIDTH);
+            series.steps.extend(run.start as u32..run.end as u32);
+            (self.floats.slice(run).iter().zip(states)).for_each(|(own, state)| own.write(state));
+        });
         for (i, state) in &self.histograms {
             if let HistogramState::Accumulator(accumulator) = state {
                 series.histograms.push(accumulator.state(*i as u32));
@@ -194,12 +190,12 @@ impl<A: Mergeable> GroupAccumulator<A> {
     /// Adds the series whose state is `series`.
     pub(super) fn merge(&mut self, series: &PartialSeries) -> EvalResult {
         self.floats.cover(series.span(), A::EMPTY);
-        for (i, state) in series.states(A::WIDTH) {
-            if self.float_steps.contains(i) {
-                self.floats[i].merge(A::read(state));
-            } else {
-                self.set(i, A::read(state));
-            }
+        for (steps, numbers) in series.runs(A::WIDTH) {
+            let states = |run: Range<usize>| {
+                let numbers = &numbers[(run.start - steps.start) * A::WIDTH..];
+                numbers.chunks_exact(A::WIDTH).map(A::read)
+            };
+            self.add_runs(&StepSet::of_range(&steps), states, |state| state, A::merge);
         }
         for sum in &series.histograms {
             let is_mean = A::HISTOGRAMS == HistogramPolicy::Avg;

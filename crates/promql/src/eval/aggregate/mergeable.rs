@@ -2,7 +2,7 @@
 use model::KahanSum;
 
 use super::accumulator::{Accumulator, Avg, Count, Group, Max, Min, Sum};
-use crate::{eval::mean::Mean, partial::Numbers};
+use crate::eval::mean::Mean;
 
 /// An accumulator whose values can be added in several places.
 ///
@@ -11,9 +11,9 @@ pub(super) trait Mergeable: Accumulator {
     /// How many numbers a state has.
     const WIDTH: usize = 1;
 
-    /// Appends the state to `numbers`.
-    fn write(&self, numbers: &mut Numbers) {
-        numbers.push(self.get());
+    /// Writes the [`Self::WIDTH`] numbers of the state.
+    fn write(&self, state: &mut [f64]) {
+        state[0] = self.get();
     }
 
     /// Returns the accumulator that wrote `state`.
@@ -42,8 +42,8 @@ impl Mergeable for Count {
 
 impl Mergeable for Sum {
     const WIDTH: usize = 2;
-    fn write(&self, numbers: &mut Numbers) {
-        numbers.extend([self.0.sum, self.0.compensation]);
+    fn write(&self, state: &mut [f64]) {
+        (state[0], state[1]) = (self.0.sum, self.0.compensation);
     }
     fn read(state: &[f64]) -> Self {
         Self(KahanSum {
@@ -58,10 +58,10 @@ impl Mergeable for Sum {
 
 impl Mergeable for Avg {
     const WIDTH: usize = 3;
-    fn write(&self, numbers: &mut Numbers) {
+    fn write(&self, state: &mut [f64]) {
         let (sum, count) = self.0.sum_and_count();
-        Sum(sum).write(numbers);
-        numbers.push(count);
+        Sum(sum).write(state);
+        state[2] = count;
     }
     fn read(state: &[f64]) -> Self {
         Self(Mean::of_sum(Sum::read(state).0, state[2]))

@@ -8,7 +8,6 @@ use super::{
     accumulator::{Accumulator, HistogramPolicy},
     mergeable::Mergeable,
 };
-use crate::partial::Numbers;
 
 /// The population variance, or its root.
 #[derive(Clone)]
@@ -73,9 +72,9 @@ impl<const IS_ROOT: bool> Variance<IS_ROOT> {
 
 impl<const IS_ROOT: bool> Mergeable for Variance<IS_ROOT> {
     const WIDTH: usize = 6;
-    fn write(&self, numbers: &mut Numbers) {
+    fn write(&self, state: &mut [f64]) {
         let (distances, squares) = (self.distances, self.squares);
-        numbers.extend([
+        state.copy_from_slice(&[
             self.count,
             self.origin,
             distances.0,

@@ -191,18 +191,17 @@ impl<'c> Joiner<'c> {
     fn join_floats(&self, left: &Column, right: &Column, steps: &StepSet) -> Column {
         let f = scalar_operator(self.call.op);
         let is_filter = self.call.op.is_comparison() && !self.call.return_bool;
-        let mut results = Column::over(steps.span());
-        for i in steps.iter() {
-            let (Some(left), Some(right)) = (left.float(i), right.float(i)) else {
-                continue;
-            };
-            let result = f(left, right);
-            if !is_filter {
-                results.set_float(i, result);
-            } else if result != 0.0 {
-                results.set_float(i, left);
-            }
-        }
+        let span = steps.span();
+        let [left, right] = [left, right].map(|side| side.all_floats().slice(span.clone()));
+        let values = left
+            .iter()
+            .zip(right)
+            .map(|(left, right)| match f(*left, *right) {
+                result if is_filter => (result != 0.0).then_some(*left),
+                result => Some(result),
+            });
+        let mut results = Column::of_floats(span, values);
+        results.retain(steps);
         results
     }
 

@@ -42,7 +42,7 @@ impl Evaluator<'_> {
                 self.check,
                 |window| {
                     present.insert(window.step);
-                    n_omitted += omitted.in_window(&window);
+                    n_omitted += omitted.among(window.first_index..window.end_index());
                     Ok(())
                 },
             )?;

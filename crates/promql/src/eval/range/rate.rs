@@ -4,8 +4,9 @@ use model::Sample;
 use super::{
     resets::EventCounts,
     window::{Window, WindowFunction},
+    windows::FloatWindows,
 };
-use crate::{error::EvalError, eval::step_vec::StepVec};
+use crate::{error::EvalError, eval::column::Column};
 
 /// The functions that extrapolate the change of a window.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -25,25 +26,12 @@ pub(super) struct ExtrapolatedRate {
     kind: Extrapolation,
     resets: EventCounts,
     /// The intervals of the window at each step, which are reused for series with the same timestamps.
-    intervals: StepVec<Option<Intervals>>,
-    /// Those that were computed last. With regular scrapes, the next window has the same shape.
-    last: Option<(Shape, Intervals)>,
-}
-
-/// The milliseconds of a window before, between and after its samples, and the number of these.
-#[derive(Clone, Copy, PartialEq, Eq)]
-struct Shape {
-    before: i64,
-    sampled: i64,
-    after: i64,
-    n_samples: usize,
+    intervals: Vec<Option<Intervals>>,
 }
 
 /// The part of the extrapolation that depends on timestamps only. All durations are in seconds.
 #[derive(Clone, Copy)]
 struct Intervals {
-    /// The indexes of the first and the last sample in their series.
-    indexes: [usize; 2],
     /// The duration from the first to the last sample.
     sampled: f64,
     /// How far the change is extrapolated before the first sample.
@@ -57,25 +45,32 @@ struct Intervals {
 }
 
 impl Intervals {
-    /// Returns the intervals of a window with two samples or more.
-    // Cold, and without a `Window` as argument: otherwise the hot path would have to write the window to memory.
-    #[cold]
-    fn new(kind: Extrapolation, shape: Shape, width: i64) -> Self {
-        let seconds = |millis: i64| millis as f64 / 1000.0;
-        let sampled = seconds(shape.sampled);
-        let average_interval = sampled / (shape.n_samples - 1) as f64;
+    /// Returns the intervals of the window from `start` to `end`, if it has two `floats` or more.
+    #[inline(always)]
+    fn new(
+        kind: Extrapolation,
+        floats: &[Sample],
+        n_omitted: usize,
+        (start, end): (i64, i64),
+    ) -> Option<Self> {
+        let [first, .., last] = floats else {
+            return None;
+        };
+        let (first, last) = (first.at.as_millis(), last.at.as_millis());
+        let seconds = |from: i64, to: i64| to.saturating_sub(from) as f64 / 1000.0;
+        let sampled = seconds(first, last);
+        let average_interval = sampled / (floats.len() + n_omitted - 1) as i64 as f64;
         let intervals = Self {
-            indexes: [0; 2],
             sampled,
-            to_start: reach(seconds(shape.before), average_interval),
-            to_end: reach(seconds(shape.after), average_interval),
-            range: seconds(width),
+            to_start: reach(seconds(start, first), average_interval),
+            to_end: reach(seconds(last, end), average_interval),
+            range: seconds(start, end),
             factor: 0.0,
         };
-        Self {
+        Some(Self {
             factor: intervals.factor(kind, intervals.to_start),
             ..intervals
-        }
+        })
     }
 
     /// Returns the result for a window that begins with the value `first`.
@@ -123,8 +118,7 @@ impl ExtrapolatedRate {
         Self {
             kind,
             resets: EventCounts::resets(),
-            intervals: StepVec::default(),
-            last: None,
+            intervals: Vec::new(),
         }
     }
 
@@ -165,45 +159,29 @@ impl WindowFunction for ExtrapolatedRate {
     // Inlined because a window takes a few nanoseconds, of which a call would be a good part.
     #[inline(always)]
     fn value(&mut self, window: Window<'_>) -> Result<Option<f64>, EvalError> {
-        if window.floats.len() < 2 {
-            return Ok(None);
-        }
-        let (change, first) = (self.change(&window), window.first().value);
-        let slot = self.intervals.entry(window.step);
-        if let Some(intervals) = slot {
-            return Ok(Some(intervals.extrapolate(self.kind, first, change)));
-        }
-        let (first_at, last_at) = (window.first().at.as_millis(), window.last().at.as_millis());
-        let shape = Shape {
-            before: first_at.saturating_sub(window.start),
-            sampled: last_at.saturating_sub(first_at),
-            after: window.end.saturating_sub(last_at),
-            n_samples: window.floats.len() + window.n_omitted,
-        };
-        let (_, intervals) = match &mut self.last {
-            Some(last) if last.0 == shape => last,
-            last => last.insert((
-                shape,
-                Intervals::new(self.kind, shape, window.end.saturating_sub(window.start)),
-            )),
-        };
-        *slot = Some(Intervals {
-            indexes: [
-                window.first_index,
-                window.first_index + window.floats.len() - 1,
-            ],
-            ..*intervals
-        });
-        Ok(Some(intervals.extrapolate(self.kind, first, change)))
+        let bounds = (window.start, window.end);
+        let intervals = Intervals::new(self.kind, window.floats, window.n_omitted, bounds);
+        Ok(intervals.map(|i| i.extrapolate(self.kind, window.first().value, self.change(&window))))
     }
 
-    fn repeat(&self, floats: &[Sample]) -> Option<StepVec<f64>> {
-        let value = |intervals: &Intervals| {
-            let [first, last] = intervals.indexes.map(|index| floats[index].value);
-            intervals.extrapolate(self.kind, first, last - first)
-        };
-        let values = || self.intervals.map(|step| step.as_ref().map_or(0.0, value));
-        self.resets.is_empty().then(values)
+    fn column(&mut self, windows: &FloatWindows<'_>) -> Option<Column> {
+        if !self.resets.is_empty() {
+            return None;
+        }
+        let (kind, floats) = (self.kind, windows.floats);
+        if self.intervals.is_empty() {
+            self.intervals.extend(windows.iter().map(|(step, indexes)| {
+                let bounds = windows.op.window(windows.grid.time(step));
+                let n_omitted = windows.omitted.among(indexes.clone());
+                Intervals::new(kind, &floats[indexes], n_omitted, bounds)
+            }));
+        }
+        let values = (windows.iter().zip(&self.intervals)).map(|((_, indexes), intervals)| {
+            let intervals = intervals.as_ref()?;
+            let (first, last) = (floats[indexes.start].value, floats[indexes.end - 1].value);
+            Some(intervals.extrapolate(kind, first, last - first))
+        });
+        Some(Column::of_floats(windows.indexes.steps.clone(), values))
     }
 }
 

@@ -8,14 +8,12 @@ use super::{
     samples::SeriesSamples,
     thinned::{self, Correction, OmittedCounts},
     window::{Window, WindowFunction},
-    windows::{WindowIndexes, for_each_window},
+    windows::{FloatWindows, WindowIndexes, for_each_window},
 };
 use crate::{
     annotations::Notes,
     error::EvalError,
-    eval::{
-        Check, EvalResult, column::Column, grid::Grid, sample_stats::WindowSizes, step_set::StepSet,
-    },
+    eval::{Check, EvalResult, column::Column, grid::Grid, sample_stats::WindowSizes},
     plan::tree::RangeCall,
 };
 
@@ -62,8 +60,8 @@ pub(super) struct WindowLoop<F> {
     function: F,
     indexes: WindowIndexes,
     omitted: OmittedCounts,
-    /// The steps with a value and the sizes of the windows, of a series of floats with the current `indexes`.
-    earlier: Option<(StepSet, WindowSizes)>,
+    /// The sizes of the windows of a series of floats with the current `indexes`.
+    earlier: Option<WindowSizes>,
 }
 
 impl<'f, F: WindowFunction + 'f> WindowLoop<F> {
@@ -100,10 +98,15 @@ impl<F: WindowFunction> SeriesFunction for WindowLoop<F> {
         if !same_windows {
             *earlier = None;
         }
-        if let Some((steps, sizes)) = earlier.as_ref().filter(|_| is_plain)
-            && let Some(floats) = function.repeat(&samples.floats)
-        {
-            let (column, sizes) = (Column::new(floats, steps.clone()), sizes.clone());
+        let windows = FloatWindows {
+            op: matrix,
+            grid,
+            floats: &samples.floats,
+            indexes,
+            omitted,
+        };
+        if is_plain && let Some(column) = function.column(&windows) {
+            let sizes = earlier.get_or_insert_with(|| windows.sizes()).clone();
             return Ok(SeriesResult {
                 column,
                 sizes,
@@ -129,7 +132,7 @@ impl<F: WindowFunction> SeriesFunction for WindowLoop<F> {
                 indexes,
                 check,
                 |mut window| {
-                    window.n_omitted = omitted.in_window(&window);
+                    window.n_omitted = omitted.among(window.first_index..window.end_index());
                     total += window.n_omitted;
                     if let Some(value) = correction.value(function, window)? {
                         column.set_float(window.step, value);
@@ -156,9 +159,6 @@ impl<F: WindowFunction> SeriesFunction for WindowLoop<F> {
                 Ok(())
             })
         }?;
-        if is_plain && earlier.is_none() {
-            *earlier = Some((column.float_steps().clone(), sizes.clone()));
-        }
         Ok(SeriesResult {
             column,
             sizes,

@@ -1,7 +1,7 @@
 //! Range functions of thinned series, which have a statistic in place of most of their samples.
 //!
 //! Omitted samples belong to a window if both of their neighbors do. Functions that need only kept samples work unchanged.
-use std::borrow::Cow;
+use std::{borrow::Cow, ops::Range};
 
 use model::{KahanSum, Omitted, Sample};
 
@@ -36,12 +36,12 @@ impl OmittedCounts {
         self.totals.iter().eq(&self.previous)
     }
 
-    /// Returns the number of omitted samples in a window.
-    pub(super) fn in_window(&self, window: &Window<'_>) -> usize {
-        if self.totals.is_empty() || window.floats.is_empty() {
+    /// Returns the number of omitted samples between the floats with some `indexes`.
+    pub(super) fn among(&self, indexes: Range<usize>) -> usize {
+        if self.totals.is_empty() || indexes.is_empty() {
             return 0;
         }
-        self.totals[window.end_index() - 1] - self.totals[window.first_index]
+        self.totals[indexes.end - 1] - self.totals[indexes.start]
     }
 }
 

@@ -1,7 +1,8 @@
 //! The window of one series at one step, and the trait of functions that are applied to it.
 use model::{HistogramSample, Labels, Sample, StartTimestamp};
 
-use crate::{error::EvalError, eval::step_vec::StepVec};
+use super::windows::FloatWindows;
+use crate::{error::EvalError, eval::column::Column};
 
 /// The samples of a series in the range of one step.
 #[derive(Clone, Copy, Debug)]
@@ -69,11 +70,8 @@ pub(super) trait WindowFunction {
     /// Returns the value for a window that has at least one float. Windows are passed in the order of the steps.
     fn value(&mut self, window: Window<'_>) -> Result<Option<f64>, EvalError>;
 
-    /// Returns the values of all steps, reusing the windows of an earlier series with the same timestamps.
-    ///
-    /// All windows of that series were passed to [`Self::value`], and the result has values at the same steps. Returns `None` if
-    /// this series must be evaluated window by window.
-    fn repeat(&self, _floats: &[Sample]) -> Option<StepVec<f64>> {
+    /// Returns the values of all windows at once, or `None` if they must be passed to [`Self::value`] one by one.
+    fn column(&mut self, _windows: &FloatWindows<'_>) -> Option<Column> {
         None
     }
 }

@@ -3,13 +3,13 @@ use std::ops::Range;
 
 use model::{Labels, Sample, Timestamp};
 
-use super::{samples::SeriesSamples, window::Window};
+use super::{samples::SeriesSamples, thinned::OmittedCounts, window::Window};
 use crate::{
     error::EvalError,
     eval::{
         Check, EvalResult,
         column::histogram_size,
-        grid::{Grid, lifetime},
+        grid::{Grid, count_until, lifetime},
         sample_stats::WindowSizes,
     },
     plan::tree::MatrixOp,
@@ -46,8 +46,8 @@ impl WindowIndexes {
         let steps = grid.steps_between(lifetime(floats, histograms), |time| with_margins(op, time));
         self.histograms.clear();
         if !histograms.is_empty() {
-            let times = histograms.iter().map(|s| s.at);
-            append_windows(op, grid, steps.clone(), times, &mut self.histograms);
+            let times = Vec::from_iter(histograms.iter().map(|s| s.at));
+            append_windows(op, grid, steps.clone(), &times, &mut self.histograms);
         }
         if self.steps == steps && has_times(floats, &self.times) {
             return true;
@@ -56,14 +56,33 @@ impl WindowIndexes {
         self.times.clear();
         self.times.extend(floats.iter().map(|s| s.at));
         self.floats.clear();
-        append_windows(
-            op,
-            grid,
-            steps,
-            self.times.iter().copied(),
-            &mut self.floats,
-        );
+        append_windows(op, grid, steps, &self.times, &mut self.floats);
         false
+    }
+}
+
+/// All windows of a series that has floats only.
+pub(super) struct FloatWindows<'a> {
+    pub(super) op: &'a MatrixOp,
+    pub(super) grid: Grid,
+    pub(super) floats: &'a [Sample],
+    pub(super) indexes: &'a WindowIndexes,
+    pub(super) omitted: &'a OmittedCounts,
+}
+
+impl FloatWindows<'_> {
+    /// Iterates over the steps, each with the indexes of the floats in its window.
+    pub(super) fn iter(&self) -> impl Iterator<Item = (usize, Range<usize>)> {
+        (self.indexes.steps.clone()).zip(self.indexes.floats.iter().cloned())
+    }
+
+    pub(super) fn sizes(&self) -> WindowSizes {
+        let mut sizes = WindowSizes::default();
+        for (step, floats) in self.iter().filter(|(_, floats)| !floats.is_empty()) {
+            sizes.add(self.grid.accounting, step, floats.len());
+            sizes.add_omitted(self.omitted.among(floats));
+        }
+        sizes
     }
 }
 
@@ -91,20 +110,15 @@ fn append_windows(
     op: &MatrixOp,
     grid: Grid,
     steps: Range<usize>,
-    times: impl Iterator<Item = Timestamp> + Clone,
+    times: &[Timestamp],
     windows: &mut Vec<Range<usize>>,
 ) {
     let (mut first, mut end) = (0, 0);
-    let (mut leaving, mut entering) = (times.clone().peekable(), times.peekable());
     windows.extend(steps.map(|step| {
         let (start, stop) = with_margins(op, grid.time(step));
-        while entering.next_if(|at| at.as_millis() <= stop).is_some() {
-            end += 1;
-        }
-        while first < end && leaving.next_if(|at| at.as_millis() <= start).is_some() {
-            first += 1;
-        }
-        first..end
+        first = count_until(times, first, start, |at| *at);
+        end = count_until(times, end, stop, |at| *at);
+        first.min(end)..end
     }));
 }
 
