@@ -23,7 +23,11 @@ use tokio::{task::JoinSet, time::timeout};
 use tokio_rustls::TlsAcceptor;
 use tokio_util::sync::CancellationToken;
 use tower::ServiceExt as _;
-use tower_http::{catch_panic::CatchPanicLayer, compression::CompressionLayer};
+use tower_http::{
+    CompressionLevel,
+    catch_panic::CatchPanicLayer,
+    compression::{CompressionLayer, DefaultPredicate, Predicate as _, predicate::SizeAbove},
+};
 use tracing::debug;
 
 use crate::{
@@ -40,6 +44,10 @@ use crate::{
 const MAX_BUFFER_BYTES: usize = 128 << 10;
 /// The maximum number of concurrent requests of an HTTP/2 connection.
 const MAX_STREAMS: u32 = 32;
+/// The default level of gzip takes twice the time, for results of queries that are only a tenth smaller.
+const COMPRESSION: CompressionLevel = CompressionLevel::Precise(2);
+/// A smaller response fits into one packet anyway.
+const MIN_COMPRESSED_BYTES: u64 = 1024;
 /// How long a TLS handshake may take.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -95,10 +103,11 @@ impl Server {
         stop: CancellationToken,
     ) -> BoxFuture<'static, io::Result<()>> {
         Box::pin(async move {
+            let compression = CompressionLayer::new()
+                .quality(COMPRESSION)
+                .compress_when(DefaultPredicate::new().and(SizeAbove::new(MIN_COMPRESSED_BYTES)));
             let site = Arc::new(Site {
-                router: router
-                    .layer(CompressionLayer::new())
-                    .layer(CatchPanicLayer::new()),
+                router: router.layer(compression).layer(CatchPanicLayer::new()),
                 configurations: self.configurations,
                 passwords: Passwords::default(),
                 demands_password: self.demands_password,
