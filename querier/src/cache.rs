@@ -2,9 +2,13 @@
 //!
 //! An entry names the version of each ingester's data from before its evaluation. Before it is used, the same ingesters report the
 //! oldest slot that they have written since. The steps before that slot are what an evaluation would return now.
-use std::{num::NonZeroU64, sync::Arc};
+//!
+//! An ingester that is late counts as unchanged, since a new evaluation would go on without it. It reports its changes the next time.
+use std::{collections::BTreeMap, num::NonZeroU64, sync::Arc};
 
-use model::{DataVersion, DynSort as _, Millis, NodeId, Series, Steps, TimeRange, Timestamp};
+use model::{
+    Changes, DataVersion, DynSort as _, Millis, NodeId, Series, Steps, TimeRange, Timestamp,
+};
 use promql::Plan;
 use quick_cache::Weighter;
 
@@ -49,10 +53,38 @@ impl Key {
     }
 }
 
+/// The data from which a result was evaluated.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Basis {
+    last_deletion: u64,
+    ingesters: BTreeMap<NodeId, Included>,
+}
+
+/// What a result has of one ingester.
+#[derive(Clone, Copy, Debug)]
+struct Included {
+    /// The last report of the ingester.
+    changes: Changes,
+    /// The steps before this time include the version of that report. Later ones may have been evaluated without the ingester.
+    before: Timestamp,
+}
+
+impl Basis {
+    /// Returns the basis of a result all of whose steps were evaluated after the data had the state `read`.
+    pub(crate) fn of(read: &DataState) -> Self {
+        let (all, before) = (read.changes.iter(), Timestamp::MAX);
+        Self {
+            last_deletion: read.last_deletion,
+            ingesters: (all.map(|(node, &changes)| (*node, Included { changes, before })))
+                .collect(),
+        }
+    }
+}
+
 /// A complete result without annotations.
 #[derive(Debug)]
 pub(crate) struct Entry {
-    state: DataState,
+    basis: Basis,
     steps: Steps,
     series: Vec<Series>,
     pub(crate) n_bytes: usize,
@@ -61,23 +93,50 @@ pub(crate) struct Entry {
 impl Entry {
     /// Returns the version of an ingester's data that the result includes.
     pub(crate) fn version(&self, node: NodeId) -> Option<DataVersion> {
-        self.state.changes.get(&node).map(|changes| changes.version)
+        Some(self.basis.ingesters.get(&node)?.changes.version)
+    }
+
+    /// Returns the basis of the steps that were valid for `state`, followed by those `from` a time on, which are based on `read`.
+    pub(crate) fn continued(&self, state: &DataState, from: Timestamp, read: &DataState) -> Basis {
+        let mut basis = self.basis.clone();
+        basis.ingesters.extend(Basis::of(state).ingesters);
+        for (node, &changes) in &read.changes {
+            let before = Timestamp::MIN;
+            (basis.ingesters.entry(*node)).or_insert(Included { changes, before });
+        }
+        for (node, included) in &mut basis.ingesters {
+            if !read.changes.contains_key(node) {
+                included.before = included.before.min(from);
+            }
+        }
+        basis
     }
 
     /// Returns how many of `steps`, from the first on, the entry has. `state` has the changes since its versions.
-    pub(crate) fn n_valid(&self, steps: Steps, state: &DataState) -> usize {
-        let is_comparable = self.state.last_deletion == state.last_deletion
-            && self.state.changes.keys().eq(state.changes.keys());
+    pub(crate) fn n_valid(
+        &self,
+        steps: Steps,
+        state: &DataState,
+        is_late: impl Fn(NodeId) -> bool,
+    ) -> usize {
+        let known = &self.basis.ingesters;
+        let is_comparable = self.basis.last_deletion == state.last_deletion
+            && (known.keys()).all(|node| state.changes.contains_key(node) || is_late(*node));
         if !is_comparable || steps.start() < self.steps.start() {
             return 0;
         }
-        let changes = state.changes.values();
-        let first_slot = changes.clone().map(|changes| changes.first_slot).min();
         // A new row replaces that of another replica, whose samples may be older.
-        let max_lag = changes.map(|changes| changes.max_lag).max();
-        let changed = first_slot
-            .zip(max_lag)
-            .map_or(Timestamp::MIN, |(slot, lag)| slot - lag);
+        let reports =
+            (known.values().map(|included| &included.changes)).chain(state.changes.values());
+        let max_lag = reports.fold(Millis::ZERO, |lag, changes| lag.max(changes.max_lag));
+        let changed = state
+            .changes
+            .iter()
+            .map(|(node, changes)| match known.get(node) {
+                Some(included) => included.before.min(changes.first_slot - max_lag),
+                None => Timestamp::MIN,
+            });
+        let changed = changed.min().unwrap_or(Timestamp::MIN);
         let last = self.steps.last();
         steps
             .iter()
@@ -151,14 +210,14 @@ impl Cache {
         self.0.get(key)
     }
 
-    /// Stores the result at `steps`, which was evaluated after the data had `state`, unless it is too large.
-    pub(crate) fn insert(&self, key: Key, state: DataState, steps: Steps, series: &[Series]) {
+    /// Stores the result at `steps`, unless it is too large.
+    pub(crate) fn insert(&self, key: Key, basis: Basis, steps: Steps, series: &[Series]) {
         let n_bytes = ENTRY_BYTES + key.text.len() + series.iter().map(n_bytes).sum::<usize>();
         if n_bytes as u64 > self.0.capacity() / PARTS {
             return;
         }
         let entry = Arc::new(Entry {
-            state,
+            basis,
             steps,
             series: series.to_vec(),
             n_bytes,
@@ -192,11 +251,12 @@ mod tests {
             subquery_step: Millis::ZERO,
         };
         let insert = |phase, series: &[Series]| {
-            let state = DataState {
-                last_deletion: 0,
-                changes: Default::default(),
-            };
-            cache.insert(key(phase), state, Steps::Instant(Timestamp::MIN), series);
+            cache.insert(
+                key(phase),
+                Basis::default(),
+                Steps::Instant(Timestamp::MIN),
+                series,
+            );
         };
         for phase in 0..4 * PARTS as i64 {
             insert(phase, &[]);

@@ -6,7 +6,7 @@ use promql::{EvalError, Plan, QueryOptions, QueryValue, SampleCounts, ast::Expr}
 
 use super::{Answer, Costs, QueryError, execution::Execution};
 use crate::{
-    cache::{Entry, Key},
+    cache::{Basis, Entry, Key},
     read::{DataState, range_of},
 };
 
@@ -28,10 +28,11 @@ impl Execution<'_> {
             Some(entry) => self.changes_since(entry, &plan).await,
             None => None,
         };
-        let n_cached = entry
-            .as_ref()
-            .zip(state.as_ref())
-            .map_or(0, |(entry, state)| entry.n_valid(steps, state));
+        let is_late = |node| self.engine.reader.ingesters.is_only_slow(node);
+        let known = entry.zip(state);
+        let n_cached =
+            (known.as_ref()).map_or(0, |(entry, state)| entry.n_valid(steps, state, is_late));
+        let known = known.filter(|_| n_cached > 0);
         self.engine.metrics.cached_steps.inc_by(n_cached as u64);
         let times = || steps.iter().map(TimeRange::at);
         let cached = times().take(n_cached).reduce(TimeRange::union);
@@ -51,7 +52,7 @@ impl Execution<'_> {
             None => self.empty_answer(),
         };
         if let QueryValue::Matrix(series) = &mut answer.value {
-            if let Some((entry, range)) = entry.zip(cached) {
+            if let Some(((entry, _), range)) = known.as_ref().zip(cached) {
                 answer
                     .memory
                     .reserve(entry.n_bytes)
@@ -61,13 +62,11 @@ impl Execution<'_> {
             // Annotations do not say to which steps they apply.
             let is_plain = answer.warnings.is_empty() && answer.infos.is_empty();
             if is_plain && let Some(read) = answer.sources.take() {
-                // The cached steps are known to hold only for the earlier state.
-                let state = state
-                    .filter(|_| n_cached > 0)
-                    .unwrap_or_else(|| read.clone());
-                if read.changes.keys().eq(state.changes.keys()) {
-                    cache.insert(key, state, steps, series);
-                }
+                let basis = match known.zip(rest) {
+                    Some(((entry, state), rest)) => entry.continued(&state, rest.start(), &read),
+                    None => Basis::of(&read),
+                };
+                cache.insert(key, basis, steps, series);
             }
         }
         Ok(answer)

@@ -300,6 +300,14 @@ impl Ingesters {
             .is_some_and(|at| at.elapsed() < AVOIDED)
     }
 
+    /// Returns true if an ingester was slow a short time ago, but is a healthy member and has not failed.
+    pub(crate) fn is_only_slow(&self, node: NodeId) -> bool {
+        self.cluster().is_ok_and(|cluster| {
+            let mut members = cluster.members_of(v1::Role::Ingester);
+            members.any(|member| member.node == node.0 && self.standing(member) == Standing::Slow)
+        })
+    }
+
     /// Returns true if coverage accounts for all samples in `range`, so that a query may do without a slow ingester.
     pub(crate) fn is_replicated(&self, range: TimeRange) -> bool {
         self.coverages.unreplicated_until() < Some(range.start())

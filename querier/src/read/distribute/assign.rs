@@ -52,6 +52,10 @@ pub(super) struct Job {
 }
 
 impl Job {
+    pub(super) fn n_series(&self) -> u64 {
+        self.groups.iter().map(|group| group.n_series).sum()
+    }
+
     /// Returns the sizes of the bundles with which the groups begin.
     pub(super) fn bundle_sizes(&self) -> Vec<u32> {
         let runs = self.groups.chunk_by(|a, b| a.bundle == b.bundle);

@@ -17,6 +17,9 @@ use crate::read::{
     fetch::Fetch,
 };
 
+/// How long a busy ingester takes for an hour of one series. A job that is merely large is not repeated.
+const MICROS_PER_SERIES_HOUR: u64 = 20;
+
 /// One selection on the ingesters that have answered.
 pub(super) struct PinnedReplicas<'a> {
     pub(super) distribution: &'a Distribution<'a>,
@@ -152,7 +155,11 @@ impl Replicas for PinnedReplicas<'_> {
 
     fn hedge_delay(&self, job: &Job) -> Duration {
         let for_copies = self.distribution.scope.hedge.filter(|_| job.is_replaceable);
-        for_copies.or(self.hedge).unwrap_or(GRACE)
+        let range = self.distribution.request.selections[self.selection].range;
+        let n_hours = (range.end() - range.start()).as_millis().unsigned_abs() / 3_600_000;
+        let work = job.n_series().saturating_mul(n_hours + 1);
+        let expected = Duration::from_micros(work.saturating_mul(MICROS_PER_SERIES_HOUR));
+        (for_copies.or(self.hedge)).map_or(GRACE, |delay| delay + expected.min(GRACE))
     }
 
     fn record_slow(&self, job: &Job) {

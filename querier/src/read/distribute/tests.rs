@@ -28,7 +28,7 @@ use self::{
     },
 };
 use crate::{
-    cache::{Cache, Key},
+    cache::{Basis, Cache, Key},
     query::evaluate::evaluate,
     read::Data,
     read::DataState,
@@ -241,7 +241,7 @@ async fn a_divided_query_has_the_result_of_merging_all_replicas() {
 
 #[test]
 fn cached_steps_are_those_of_a_new_evaluation() {
-    let mut n_hits = 0;
+    let (mut n_hits, mut n_late_hits) = (0, 0);
     for seed in 0..n_seeds() {
         let dice = &mut Dice(seed);
         let (mut history, cache) = (History::new(dice), Cache::new(1 << 24));
@@ -252,47 +252,76 @@ fn cached_steps_are_those_of_a_new_evaluation() {
             // Starts before the first sample and ends after the last one, so that no row is at an edge of the range.
             let steps = steps(dice.pick(&[-50, -60]), (slot + 5) * INTERVAL, 10);
             let plan = plan(text, steps, &QueryOptions::default());
-            let result = reference(&plan, &history.databases).map(|result| result.value);
-            let (Some(key), Ok(QueryValue::Matrix(series))) =
+            // Up to one ingester is late for the changes, and up to one for the read.
+            let n = history.databases.len();
+            let [late, unread] =
+                [(); 2].map(|()| (n > 1 && dice.percent(20)).then(|| dice.below(n)));
+            let without = |absent| {
+                let all = history.databases.iter().cloned().enumerate();
+                all.filter(move |(i, _)| Some(*i) != absent)
+            };
+            let read = Vec::from_iter(without(unread).map(|(_, db)| db));
+            let result = reference(&plan, &read).map(|result| result.value);
+            let (Some(key), Ok(QueryValue::Matrix(mut series))) =
                 (Key::of(text, &plan, &Default::default()), result)
             else {
                 break;
             };
             let entry = cache.get(&key);
-            let changes = (0..).map(NodeId).zip(&history.databases).map(|(node, db)| {
-                let version = entry.as_ref().and_then(|entry| entry.version(node));
-                (node, db.changes_since(version.unwrap_or_default()))
+            let [state, read] = [late, unread].map(|absent| {
+                let changes = without(absent).map(|(i, db)| {
+                    let version = entry
+                        .as_ref()
+                        .and_then(|entry| entry.version(NodeId(i as u32)));
+                    (
+                        NodeId(i as u32),
+                        db.changes_since(version.unwrap_or_default()),
+                    )
+                });
+                DataState {
+                    last_deletion: 0,
+                    changes: changes.collect(),
+                }
             });
-            let state = DataState {
-                last_deletion: 0,
-                changes: changes.collect(),
-            };
+            let mut basis = Basis::of(&read);
             if let Some(entry) = entry
-                && let Some(last) = steps.iter().take(entry.n_valid(steps, &state)).last()
+                && let Some(last) = steps
+                    .iter()
+                    .take(entry.n_valid(steps, &state, |_| true))
+                    .last()
             {
-                let mut later = series.clone();
-                later.retain_mut(|series| {
+                let expected = QueryValue::Matrix(series.clone());
+                series.retain_mut(|series| {
                     series.samples.retain(|sample| sample.at > last);
                     series.histograms.retain(|sample| sample.at > last);
                     !series.is_empty()
                 });
-                let joined = entry.joined(TimeRange::new(steps.start(), last).unwrap(), later);
-                assert_same(
-                    &QueryValue::Matrix(joined),
-                    &QueryValue::Matrix(series.clone()),
-                    &format!("seed {seed}, {text}"),
-                );
+                series = entry.joined(TimeRange::new(steps.start(), last).unwrap(), series);
+                basis = entry.continued(&state, last + Millis::from_seconds(10), &read);
+                match late.map(|i| entry.version(NodeId(i as u32))) {
+                    // As soon as all answer, no trace of an earlier absence is left.
+                    None if unread.is_none() => {
+                        let found = QueryValue::Matrix(series.clone());
+                        assert_same(&found, &expected, &format!("seed {seed}, {text}"));
+                        n_hits += u64::from(last > at(0));
+                    }
+                    Some(Some(_)) => {
+                        assert_eq!(entry.n_valid(steps, &state, |_| false), 0);
+                        n_late_hits += 1;
+                    }
+                    _ => {}
+                }
                 let after_deletion = DataState {
                     last_deletion: 1,
-                    ..state.clone()
+                    ..state
                 };
-                assert_eq!(entry.n_valid(steps, &after_deletion), 0);
-                n_hits += u64::from(last > at(0));
+                assert_eq!(entry.n_valid(steps, &after_deletion, |_| true), 0);
             }
-            cache.insert(key, state, steps, &series);
+            cache.insert(key, basis, steps, &series);
         }
     }
-    assert!(n_hits > n_seeds(), "only {n_hits} hits");
+    assert!(n_hits > n_seeds() / 2, "only {n_hits} hits");
+    assert!(n_late_hits > n_seeds() / 10, "only {n_late_hits} late hits");
 }
 
 /// Returns the sum of four groups and how long it takes, or `None` if it fails. Each of the two ingesters has the row of the
