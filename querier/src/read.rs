@@ -294,6 +294,7 @@ impl Reader {
             scope: self.scope(range, request.purpose, request.deadline),
             fetch: &fetch,
             shortcuts,
+            may_join: packs.is_none(),
             max_small_series: self.settings.max_small_series,
             has_priority: self.memory.has_priority(),
             max_memory: max_memory.min(self.max_total_memory),

@@ -1,7 +1,7 @@
 //! Aggregates the groups of one replica. Each is read when the evaluation reaches it, so that only a few are in memory.
 //!
 //! Groups that may have series in common form a **bundle**, and are merged first.
-use std::{ops::Range, sync::OnceLock};
+use std::{collections::BTreeMap, ops::Range, sync::OnceLock};
 
 use model::{GroupKey, GroupSlice, TimeRange, Windows};
 use promql::{
@@ -20,21 +20,21 @@ pub type Parts<'g> = Box<dyn Fn(&mut SliceVisitor<'_>) -> Result<(), EvalError> 
 /// Receives the slices of [`Parts`].
 pub type SliceVisitor<'v> = dyn FnMut(&GroupSlice) -> Result<(), EvalError> + 'v;
 
-/// Returns all slices of a group, which may be thinned for some windows.
+/// Returns all slices of a group in a selection, which may be thinned for some windows.
 pub type ReadWhole<'g> =
-    dyn Fn(GroupKey, Option<Windows>) -> Result<Vec<GroupSlice>, EvalError> + Sync + 'g;
+    dyn Fn(usize, GroupKey, Option<Windows>) -> Result<Vec<GroupSlice>, EvalError> + Sync + 'g;
 
 /// Some groups of a selection, which have no series in common with any group outside of their bundle.
 pub struct Groups<'g, R> {
-    /// The index of the selection in the plan.
+    /// The index of the selection in the plan. The same groups are read of its other [sides](Plan::sides_of).
     pub selection: usize,
     /// The groups.
     pub keys: &'g [GroupKey],
     /// The sizes of the bundles with which `keys` begins. The other groups stand alone.
     pub bundle_sizes: &'g [u32],
-    /// The approximate number of their series.
-    pub n_series: usize,
-    /// Opens a group that stands alone.
+    /// Returns the number of series that the index lists for a selection and a group.
+    pub n_series: &'g (dyn Fn(usize, GroupKey) -> u64 + Sync),
+    /// Opens a group that stands alone, in a selection.
     pub read: R,
     /// Reads a group of a bundle.
     pub read_whole: &'g ReadWhole<'g>,
@@ -45,7 +45,7 @@ pub struct Groups<'g, R> {
 pub struct Aggregated {
     /// The index and the state of each cut of the selection.
     pub partials: Vec<(usize, Partial)>,
-    /// The groups without a selected sample.
+    /// The groups without a sample of the series that are listed for some side.
     pub empty: Vec<GroupKey>,
     /// The number of series that were read.
     pub n_series: u64,
@@ -66,26 +66,37 @@ pub fn aggregate<'g, R>(
     clock: Option<&Clock<'_>>,
 ) -> Result<Aggregated, EvalError>
 where
-    R: Fn(GroupKey) -> Result<Parts<'g>, EvalError> + Sync,
+    R: Fn(usize, GroupKey) -> Result<Parts<'g>, EvalError> + Sync,
 {
     let cuts = plan.cuts_of(groups.selection);
     let parts = parts(groups.keys.len(), groups.bundle_sizes)?;
-    let source = GroupSource {
-        windows: plan.selections[groups.selection].windows,
+    let side = |selection: usize| Side {
+        selection,
+        windows: plan.selections[selection].windows,
         groups,
-        range: plan.selections[groups.selection].range,
+        range: plan.selections[selection].range,
         check,
         sizes: vec![OnceLock::new(); groups.keys.len()],
         kept: (cuts.len() > 1).then(|| parts.iter().map(|_| OnceLock::new()).collect()),
-        parts,
+        parts: &parts,
     };
+    let sides = plan.sides_of(groups.selection).into_iter();
+    let source = Sides(
+        sides
+            .map(|selection| (selection, side(selection)))
+            .collect(),
+    );
     let evaluate = |cut| Ok((cut, promql::evaluate_cut(plan, cut, &source, check, clock)?));
     let partials = cuts
         .into_iter()
         .map(evaluate)
         .collect::<Result<_, EvalError>>()?;
-    let sizes = (groups.keys.iter().zip(&source.sizes))
-        .filter_map(|(key, size)| Some((*key, *size.get()?)));
+    let sizes = source.0.values().flat_map(|side| {
+        let sizes = groups.keys.iter().zip(&side.sizes);
+        let listed = sizes.filter(|(key, _)| (groups.n_series)(side.selection, **key) > 0);
+        listed.filter_map(|(key, size)| Some((*key, *size.get()?)))
+    });
+    let sizes = Vec::from_iter(sizes).into_iter();
     Ok(Aggregated {
         partials,
         n_series: sizes.clone().map(|(_, size)| size.n_series).sum(),
@@ -110,12 +121,16 @@ fn parts(n_groups: usize, bundle_sizes: &[u32]) -> Result<Vec<Range<usize>>, Eva
         .ok_or(EvalError::Indivisible("the bundles exceed the groups"))
 }
 
-/// A source with one part for each bundle, and for each other group.
-struct GroupSource<'s, 'g, R> {
+/// The selections of the cuts, by their indexes.
+struct Sides<'s, 'g, R>(BTreeMap<usize, Side<'s, 'g, R>>);
+
+/// A selection with one part for each bundle, and for each other group.
+struct Side<'s, 'g, R> {
+    selection: usize,
     groups: &'s Groups<'g, R>,
     range: TimeRange,
     windows: Option<Windows>,
-    parts: Vec<Range<usize>>,
+    parts: &'s [Range<usize>],
     check: &'s Check<'s>,
     /// The sizes of the groups that were read.
     sizes: Vec<OnceLock<GroupSize>>,
@@ -146,11 +161,11 @@ enum OpenPart<'g> {
     Bundle(Merged),
 }
 
-impl<'g, R: Fn(GroupKey) -> ReadResult<'g>> GroupSource<'_, 'g, R> {
+impl<'g, R: Fn(usize, GroupKey) -> ReadResult<'g>> Side<'_, 'g, R> {
     fn open(&self, indexes: Range<usize>) -> Result<OpenPart<'g>, EvalError> {
         let keys = &self.groups.keys[indexes.clone()];
         if let [key] = keys {
-            return (self.groups.read)(*key).map(OpenPart::Group);
+            return (self.groups.read)(self.selection, *key).map(OpenPart::Group);
         }
         let mut slices = self.read_bundle(keys, self.windows)?;
         if slices.needs_raw_samples() {
@@ -176,31 +191,26 @@ impl<'g, R: Fn(GroupKey) -> ReadResult<'g>> GroupSource<'_, 'g, R> {
     ) -> Result<Slices, EvalError> {
         let mut all = Slices::default();
         for key in keys {
-            let slices = (self.groups.read_whole)(*key, windows)?;
+            let slices = (self.groups.read_whole)(self.selection, *key, windows)?;
             all.groups
                 .extend((!slices.is_empty()).then_some(((*key, 0), slices)));
             (self.check)(0)?;
         }
         Ok(all)
     }
-}
 
-impl<'g, R: Fn(GroupKey) -> ReadResult<'g> + Sync> Source for GroupSource<'_, 'g, R> {
-    fn size(&self, _: usize) -> SelectionSize {
+    fn size(&self) -> SelectionSize {
+        let of_group = |key: &GroupKey| (self.groups.n_series)(self.selection, *key) as usize;
+        let n_series: usize = self.groups.keys.iter().map(of_group).sum();
         let hours = (self.range.end() - self.range.start()).as_seconds() / 3600.0;
         SelectionSize {
             n_parts: self.parts.len(),
-            n_series: self.groups.n_series,
-            n_samples: self.groups.n_series * SAMPLES_PER_READ * (1 + hours.min(1e5) as usize),
+            n_series,
+            n_samples: n_series * SAMPLES_PER_READ * (1 + hours.min(1e5) as usize),
         }
     }
 
-    fn visit_part(
-        &self,
-        _: usize,
-        part: usize,
-        visit: &mut SeriesVisitor<'_>,
-    ) -> Result<(), EvalError> {
+    fn visit_part(&self, part: usize, visit: &mut SeriesVisitor<'_>) -> Result<(), EvalError> {
         let temporary = OnceLock::new();
         let place = self.kept.as_ref().map_or(&temporary, |kept| &kept[part]);
         let (indexes, mut size) = (&self.parts[part], GroupSize::default());
@@ -225,5 +235,20 @@ impl<'g, R: Fn(GroupKey) -> ReadResult<'g> + Sync> Source for GroupSource<'_, 'g
                 Ok(())
             }
         }
+    }
+}
+
+impl<'g, R: Fn(usize, GroupKey) -> ReadResult<'g> + Sync> Source for Sides<'_, 'g, R> {
+    fn size(&self, selection: usize) -> SelectionSize {
+        self.0[&selection].size()
+    }
+
+    fn visit_part(
+        &self,
+        selection: usize,
+        part: usize,
+        visit: &mut SeriesVisitor<'_>,
+    ) -> Result<(), EvalError> {
+        self.0[&selection].visit_part(part, visit)
     }
 }

@@ -126,6 +126,8 @@ struct Evaluator<'a> {
     source: &'a dyn Source,
     plan: &'a Plan,
     check: &'a Check<'a>,
+    /// Whether some series of a join may be joined elsewhere.
+    has_divided_joins: bool,
     /// The size of the largest column so far in bytes.
     largest_column: Cell<usize>,
     /// The number of samples in memory: the values of series, and the states of aggregations.
@@ -149,6 +151,8 @@ impl<'a> Evaluator<'a> {
             source,
             plan,
             check,
+            has_divided_joins: (plan.cuts.iter().enumerate())
+                .any(|(i, cut)| cut.is_join() && !source.partials(i).is_empty()),
             largest_column: Cell::new(0),
             current_samples: Cell::new(0),
             peak_samples: Cell::new(0),

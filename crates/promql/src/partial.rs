@@ -7,7 +7,7 @@
 //! ```
 //!
 //! All series with the same [`model::InstanceHash`] must be in the same place: operators merge or reject series whose labels
-//! become equal. Unless the plan [relabels](crate::Plan::relabels), that holds only for those with the same [`model::LabelSetHash`].
+//! become equal. Unless the plan [combines series](crate::Plan::combines_series), that holds only for those with the same [`model::LabelSetHash`].
 use std::ops::Range;
 
 use model::{Histogram, Labels};

@@ -113,7 +113,8 @@ pub struct Plan {
     pub n_pattern_bytes: usize,
     /// The parts whose costs can be measured, each before those inside it. Empty unless the options ask for them.
     pub parts: Vec<Part>,
-    /// The operators that can be evaluated where their series are stored. Range functions come last, since a3da403 numbers only aggregations.
+    /// The operators that can be evaluated where their series are stored. Range functions and joins come last, so that earlier releases give the
+    /// others the same numbers.
     pub cuts: Vec<Cut>,
     /// True if the result at a step depends only on samples up to that step, and not on the range of the query.
     pub has_independent_steps: bool,
@@ -166,7 +167,7 @@ pub fn plan(expr: &Expr, steps: Steps, options: &QueryOptions) -> Result<Plan, E
     let matchers = planner.selections.list.iter().flat_map(|s| &s.matchers);
     let n_matcher_bytes: usize = matchers.map(|matcher| matcher.n_bytes()).sum();
     let looks_ahead = (planner.selections.list.iter()).any(|s| s.range.end() > steps.last());
-    Ok(Plan {
+    let plan = Plan {
         cuts: [planner.cuts, planner.range_cuts].concat(),
         // With delayed name removal, a series at one step can remove the name of its group at all steps.
         has_independent_steps: !(looks_ahead
@@ -187,7 +188,8 @@ pub fn plan(expr: &Expr, steps: Steps, options: &QueryOptions) -> Result<Plan, E
         },
         options: *options,
         root,
-    })
+    };
+    Ok(plan.with_joins(planner.join_cuts))
 }
 
 #[cfg(test)]

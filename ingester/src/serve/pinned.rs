@@ -311,19 +311,19 @@ impl PinnedQuery {
         if plan.selections.len() != self.selections.len() || plan.cuts_of(selection).is_empty() {
             return Err(decline("its plan differs from that of the querier"));
         }
-        let pinned = &self.selections[selection];
+        let pinned = &self.selections;
         let labels = plan.grouping_labels(selection);
-        let needs = Needs {
-            windows: self.windows[selection],
+        let needs = |side: usize| Needs {
+            windows: self.windows[side],
             labels: labels.as_deref(),
         };
         let groups = Groups {
             selection,
             keys,
             bundle_sizes,
-            read_whole: &|key, windows| Ok(pinned.read_only_copy(key, windows)?),
-            n_series: keys.iter().map(|key| pinned.n_series(*key) as usize).sum(),
-            read: |key| pinned.open(key, needs),
+            read_whole: &|side, key, windows| Ok(pinned[side].read_only_copy(key, windows)?),
+            n_series: &|side, key| pinned[side].n_series(key),
+            read: |side: usize, key| pinned[side].open(key, needs(side)),
         };
         let begun = Instant::now();
         let clock = || begun.elapsed();

@@ -33,7 +33,7 @@ use tokio::time::{Instant, timeout_at};
 use self::{
     assign::{Survey, needs_exact_digests, needs_label_sets},
     dispatch::dispatch,
-    jobs::PinnedReplicas,
+    jobs::{Output, PinnedReplicas},
 };
 use super::{
     Answers, Data, DataState, Gaps, Ingesters, Purpose, ReadError, Request, Response, Retry,
@@ -63,6 +63,8 @@ pub(super) struct Distribution<'a> {
     /// Receives the samples.
     pub(super) fetch: &'a Arc<Fetch>,
     pub(super) shortcuts: Shortcuts,
+    /// Whether ingesters may join selections. From the archive, they download one at a time.
+    pub(super) may_join: bool,
     pub(super) max_small_series: u64,
     /// The memory that the query may take in each ingester, in bytes.
     pub(super) max_memory: u64,
@@ -108,10 +110,11 @@ impl Distribution<'_> {
         let (answers, reports) = self.survey().await?;
         let has_answered = |node| answers.answers.iter().any(|(other, _)| *other == node);
         let (mut counts, mut reads) = (BTreeMap::new(), Vec::new());
-        for (selection, survey) in reports.surveys.iter().enumerate() {
-            let (aggregation, survey) = (self.aggregation_of(selection), survey.lock().take());
-            let groups =
-                (survey.unwrap_or_default()).into_groups(aggregation.is_some(), has_answered);
+        for selection in 0..reports.surveys.len() {
+            let aggregation = self.aggregation_of(selection);
+            // The first side of a join takes the groups of all.
+            let sides = aggregation.map_or(vec![selection], |query| query.plan.sides_of(selection));
+            let groups = Survey::groups(reports.take(&sides), aggregation.is_some(), has_answered);
             if needs_exact_digests(&groups) {
                 return Err(Retry::DigestsDiffer.into());
             }
@@ -128,16 +131,13 @@ impl Distribution<'_> {
                 distribution: self,
                 needed,
                 answers: &answers,
-                selection,
                 aggregation,
                 hedge: reports.hedge(),
                 begun,
             };
             reads.push(async move {
                 let outputs = dispatch(&replicas, groups, &[]).await?.into_iter();
-                Ok(Vec::from_iter(
-                    outputs.flat_map(|output| output.commit(selection)),
-                ))
+                Ok(Vec::from_iter(outputs.flat_map(Output::commit)))
             });
         }
         let reads = stream::iter(reads)
@@ -169,6 +169,7 @@ impl Distribution<'_> {
                     && text.len() <= MAX_TEXT_BYTES
                     && plan.n_pattern_bytes <= MAX_PATTERN_BYTES
                     && !plan.cuts_of(selection).is_empty()
+                    && (self.may_join || plan.sides_of(selection).len() == 1)
             })
     }
 
@@ -178,7 +179,7 @@ impl Distribution<'_> {
         range.end() - range.start() >= MIN_COMPARED_RANGE
             && self
                 .aggregation_of(selection)
-                .is_some_and(|query| !query.plan.relabels(selection))
+                .is_some_and(|query| !query.plan.combines_series(selection))
     }
 
     /// Asks the ingesters what they have. Where there is nothing to choose, they send their samples at once.
@@ -224,9 +225,15 @@ impl Distribution<'_> {
             accepts_thinned,
             archived: None,
         };
-        let survey = |(_, options): &(_, Option<_>)| Mutex::new(options.map(Survey::new));
+        let survey = |i: usize| {
+            Mutex::new(
+                request.selections[i]
+                    .1
+                    .map(|options| Survey::new(i, options)),
+            )
+        };
         Arc::new(Reports {
-            surveys: request.selections.iter().map(survey).collect(),
+            surveys: (0..request.selections.len()).map(survey).collect(),
             request: Arc::new(request),
             is_last_strategy,
             cluster: Arc::clone(self.cluster),
@@ -291,6 +298,12 @@ impl Distribution<'_> {
 }
 
 impl Reports {
+    /// Takes the surveys of `selections`.
+    fn take(&self, selections: &[usize]) -> Vec<Survey> {
+        let surveys = selections.iter().map(|index| &self.surveys[*index]);
+        surveys.filter_map(|survey| survey.lock().take()).collect()
+    }
+
     fn hedge(&self) -> Option<Duration> {
         *self.hedge.lock()
     }

@@ -68,7 +68,11 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
     ) -> EvalResult {
         let baseline = self.current_samples.get();
-        let mut groups = self.accumulators::<A>(call, grid, !self.partials(call.cut).is_empty())?;
+        let mut groups = self.accumulators::<A>(
+            call,
+            grid,
+            !self.partials(self.plan.cut_of(call)).is_empty(),
+        )?;
         if let Some(states) = self.final_states(call, grid, A::WIDTH, &groups)? {
             self.set_samples(baseline)?;
             return states.iter().try_for_each(|series| {

@@ -44,18 +44,20 @@ impl Planner<'_> {
             }
         };
         let n_range_cuts = self.range_cuts.len();
-        let mut call = AggregateCall {
+        let call = AggregateCall {
             kind,
             grouping: call.grouping.clone(),
             arg: Box::new(self.vector(&call.expr, context)?),
             arg_span: call.expr.unparenthesized().span.clone(),
             span: span.clone(),
-            cut: None,
         };
-        if let Some(cut) = context.grid.and_then(|grid| Cut::of(&call, grid)) {
-            call.cut = Some(self.cuts.len());
-            self.cuts.push(cut);
-            self.range_cuts.truncate(n_range_cuts);
+        match context.grid.and_then(|grid| Cut::of(&call, grid)) {
+            Some(cut) if cut.is_join() => self.join_cuts.push(cut),
+            Some(cut) => {
+                self.cuts.push(cut);
+                self.range_cuts.truncate(n_range_cuts);
+            }
+            None => {}
         }
         Ok(call)
     }

@@ -3,9 +3,16 @@ use model::InstanceHash;
 
 use super::{
     Plan,
-    tree::{AggregateCall, AggregateKind, LabelRule, RangeCall, SampleSource, ScalarOp, VectorOp},
+    tree::{
+        AggregateCall, AggregateKind, LabelRule, RangeCall, SampleSource, ScalarOp, VectorOp,
+        VectorVectorBinary,
+    },
 };
-use crate::{ast::Span, eval::Grid, source::Selection};
+use crate::{
+    ast::{Fill, Span},
+    eval::Grid,
+    source::Selection,
+};
 
 /// The maximum number of steps of a cut. Only subqueries have more, and their states would be larger than the samples.
 const MAX_STEPS: usize = 1 << 14;
@@ -13,10 +20,11 @@ const MAX_STEPS: usize = 1 << 14;
 /// A range function is cut if each step stands for at least this many milliseconds, so that its result is smaller than its samples.
 const MIN_MILLIS_PER_STEP: i64 = 5 * 60 * 1000;
 
-/// An operator that is computed from one selection, and whose [states](crate::partial) can be merged.
+/// An operator that is computed instance by instance, and whose [states](crate::partial) can be merged.
 #[derive(Clone, Debug)]
 pub struct Cut {
-    selection: usize,
+    /// The selection of each of its selectors. Only a join has several.
+    selections: Vec<usize>,
     pub(crate) op: CutOp,
     pub(crate) grid: Grid,
 }
@@ -24,7 +32,7 @@ pub struct Cut {
 /// The operator of a [`Cut`].
 #[derive(Clone, Debug)]
 pub(crate) enum CutOp {
-    /// An aggregation whose argument is computed series by series.
+    /// An aggregation whose argument is computed series by series, or joins the series of each instance.
     Aggregate(AggregateCall),
     /// A range function outside of such an aggregation. Its state is its result.
     Range(RangeCall),
@@ -40,9 +48,10 @@ impl Cut {
                 needs_no_series(&param.op)
             }
         };
-        let selection = only_selection(&call.arg, |label| !InstanceHash::LABELS.contains(&label))?;
+        let selections =
+            local_selections(&call.arg, |label| !InstanceHash::LABELS.contains(&label))?;
         (is_mergeable && grid.len <= MAX_STEPS).then(|| Self {
-            selection,
+            selections,
             op: CutOp::Aggregate(call.clone()),
             grid,
         })
@@ -52,10 +61,15 @@ impl Cut {
     pub(super) fn of_range(call: &RangeCall, grid: Grid) -> Option<Self> {
         let selection = selection_of_range(call)?;
         (grid.len <= MAX_STEPS).then(|| Self {
-            selection,
+            selections: vec![selection],
             op: CutOp::Range(call.clone()),
             grid,
         })
+    }
+
+    /// Returns true if the operator aggregates a join.
+    pub(crate) const fn is_join(&self) -> bool {
+        self.selections.len() > 1
     }
 
     /// Returns false for a range function whose samples are few anyway, or thinned.
@@ -75,22 +89,55 @@ impl Cut {
 }
 
 impl Plan {
+    /// Adds those cuts of `joins` whose selections no other operator reads, and no range function reduces already.
+    pub(super) fn with_joins(mut self, mut joins: Vec<Cut>) -> Self {
+        let is_own =
+            |index: &usize| self.n_selectors[*index] == 1 && self.cuts_of(*index).is_empty();
+        joins.retain(|join| join.selections.iter().all(is_own));
+        self.cuts.append(&mut joins);
+        self
+    }
+
+    /// Returns the index of the cut of `call`, if it has one.
+    pub(crate) fn cut_of(&self, call: &AggregateCall) -> Option<usize> {
+        (self.cuts.iter())
+            .position(|cut| matches!(&cut.op, CutOp::Aggregate(own) if own.span == call.span))
+    }
+
     /// Returns the index of the cut of `call`, if its series may be evaluated elsewhere.
     pub(crate) fn cut_of_range(&self, call: &RangeCall) -> Option<usize> {
         self.cuts.iter().position(|cut| {
             matches!(&cut.op, CutOp::Range(own) if own.span == call.span)
-                && cut.pays(&self.selections[cut.selection])
+                && cut.pays(&self.selections[cut.selections[0]])
         })
     }
 
-    /// Returns true if a cut of `selection` writes labels, so that different series of an instance may become equal.
-    pub fn relabels(&self, selection: usize) -> bool {
-        self.cuts.iter().any(|cut| cut.selection == selection && matches!(&cut.op, CutOp::Aggregate(call) if only_selection(&call.arg, |_| false).is_none()))
+    /// Returns the selections that must be aggregated together with `selection`, which is among them: the sides of a join.
+    pub fn sides_of(&self, selection: usize) -> Vec<usize> {
+        let mut joins = self.cuts.iter().filter(|cut| cut.is_join());
+        let join = joins.find(|cut| cut.selections.contains(&selection));
+        join.map_or_else(|| vec![selection], |join| join.selections.clone())
+    }
+
+    /// Returns true if different series of an instance may meet in a cut of `selection`, because it joins them or writes labels.
+    pub fn combines_series(&self, selection: usize) -> bool {
+        let mut cuts = self
+            .cuts
+            .iter()
+            .filter(|cut| cut.selections.contains(&selection));
+        cuts.any(|cut| match &cut.op {
+            CutOp::Aggregate(call) => {
+                cut.is_join() || local_selections(&call.arg, |_| false).is_none()
+            }
+            CutOp::Range(_) => false,
+        })
     }
 
     /// Returns the indexes of the cuts that read `selection`, or none if another operator needs its samples anyway.
     pub fn cuts_of(&self, selection: usize) -> Vec<usize> {
-        let reads = |cut: &Cut| cut.selection == selection && cut.pays(&self.selections[selection]);
+        let reads = |cut: &Cut| {
+            cut.selections.contains(&selection) && cut.pays(&self.selections[selection])
+        };
         let cuts = Vec::from_iter((0..self.cuts.len()).filter(|cut| reads(&self.cuts[*cut])));
         if self.n_selectors.get(selection) == Some(&cuts.len()) {
             cuts
@@ -100,16 +147,26 @@ impl Plan {
     }
 }
 
-/// Returns the selection of `op`, if the result for an instance depends only on the series of that instance in it, and `op` writes no other labels than those
+/// Returns the selections of `op`, if the result for an instance depends only on the series of that instance, and `op` writes no other labels than those
 /// that it `may_write`.
-fn only_selection(op: &VectorOp, may_write: fn(&str) -> bool) -> Option<usize> {
+fn local_selections(op: &VectorOp, may_write: fn(&str) -> bool) -> Option<Vec<usize>> {
     let (arg, is_local) = match op {
         VectorOp::Select(select)
         | VectorOp::SampleTimestamps(select)
         | VectorOp::StartTimestamps(select) => {
-            return Some(select.selection);
+            return Some(vec![select.selection]);
         }
-        VectorOp::Range(call) => return selection_of_range(call),
+        VectorOp::Range(call) => return Some(vec![selection_of_range(call)?]),
+        VectorOp::VectorVector(join) if stays_within_instances(join) => {
+            let [left, right] = &*join.sides;
+            return Some(
+                [
+                    local_selections(left, may_write)?,
+                    local_selections(right, may_write)?,
+                ]
+                .concat(),
+            );
+        }
         VectorOp::StepTimestamps(arg)
         | VectorOp::Map(_, arg)
         | VectorOp::MapHistograms(_, arg)
@@ -126,7 +183,14 @@ fn only_selection(op: &VectorOp, may_write: fn(&str) -> bool) -> Option<usize> {
         }
         _ => return None,
     };
-    only_selection(arg, may_write).filter(|_| is_local)
+    local_selections(arg, may_write).filter(|_| is_local)
+}
+
+/// Returns true for an arithmetic or comparison operator that matches on `job` and `instance`, as it does by default.
+fn stays_within_instances(join: &VectorVectorBinary) -> bool {
+    let matching = &join.matching;
+    let is_matched = |name: &&str| matching.labels.iter().any(|label| label == name) == matching.on;
+    !join.op.is_set() && matching.fill == Fill::NONE && InstanceHash::LABELS.iter().all(is_matched)
 }
 
 /// Returns the selection of a range function, if that is all that it reads.

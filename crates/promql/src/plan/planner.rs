@@ -24,6 +24,7 @@ pub(crate) struct Planner<'a> {
     pub(super) cuts: Vec<Cut>,
     /// The cuts of the range functions outside of them.
     pub(super) range_cuts: Vec<Cut>,
+    pub(super) join_cuts: Vec<Cut>,
     pub(super) options: &'a QueryOptions,
     pub(super) selections: Selections,
     pub(super) has_subquery: bool,
@@ -43,6 +44,7 @@ impl<'a> Planner<'a> {
             uses_range: Cell::new(false),
             cuts: Vec::new(),
             range_cuts: Vec::new(),
+            join_cuts: Vec::new(),
             options,
             selections: Selections::default(),
             has_subquery: false,

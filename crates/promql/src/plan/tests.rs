@@ -156,3 +156,32 @@ fn range_functions_are_cut_if_they_need_many_samples_one_by_one() {
         assert_eq!(cuts(text), [], "{text}");
     }
 }
+
+#[test]
+fn joins_are_cut_if_they_match_on_the_instance() {
+    let sides = |text| {
+        let (expr, at) = (crate::parse(text).unwrap(), Timestamp::from_millis(0));
+        let plan = plan(&expr, Steps::Instant(at), &QueryOptions::default()).unwrap();
+        (plan.sides_of(0), plan.cuts_of(0))
+    };
+    assert_eq!(sides("sum(a + b * c)"), (vec![0, 1, 2], vec![0]));
+    assert_eq!(
+        sides("max(a * on (job, instance) group_left b)"),
+        (vec![0, 1], vec![0])
+    );
+    // The cuts that earlier releases know keep their numbers.
+    assert_eq!(
+        sides("sum(rate(a[5m]) + b) / sum(c)"),
+        (vec![0, 1], vec![2])
+    );
+    assert_eq!(sides("sum(deriv(a[1h]) + b)"), (vec![0], vec![0]));
+    for text in [
+        "a + b",
+        "sum(a + a)",
+        "sum(a + b) / b",
+        "sum(a + on (job) b)",
+        "sum(a + ignoring (instance) b)",
+    ] {
+        assert_eq!(sides(text), (vec![0], vec![]), "{text}");
+    }
+}

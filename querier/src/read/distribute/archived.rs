@@ -8,7 +8,10 @@ use model::{NodeId, SummaryOptions};
 use tokio::time::{Instant, timeout_at};
 
 use super::{
-    Distribution, Pinned, Reports, assign::assign, dispatch::Replicas as _, jobs::PinnedReplicas,
+    Distribution, Pinned, Reports,
+    assign::{Survey, assign},
+    dispatch::Replicas as _,
+    jobs::PinnedReplicas,
 };
 use crate::{
     Strategy,
@@ -51,11 +54,10 @@ impl Distribution<'_> {
             now: self.ingesters.now(),
         };
         let (mut data, mut counts) = (Data::default(), std::collections::BTreeMap::new());
-        for (selection, survey) in reports.surveys.iter().enumerate() {
-            let (aggregation, survey) = (self.aggregation_of(selection), survey.lock().take());
-            let groups = survey
-                .unwrap_or_default()
-                .into_groups(aggregation.is_some(), |_| true);
+        for selection in 0..reports.surveys.len() {
+            let aggregation = self.aggregation_of(selection);
+            let groups =
+                Survey::groups(reports.take(&[selection]), aggregation.is_some(), |_| true);
             for group in &groups {
                 *counts.entry(group.handling).or_default() += 1;
             }
@@ -63,7 +65,6 @@ impl Distribution<'_> {
                 distribution: self,
                 needed,
                 answers: &answers,
-                selection,
                 aggregation,
                 hedge: None,
                 begun,
@@ -79,7 +80,7 @@ impl Distribution<'_> {
                 })
             });
             let outputs = try_join_all(Vec::from_iter(reads)).await?.into_iter();
-            for (cut, partial) in outputs.flat_map(|(output, _)| output.commit(selection)) {
+            for (cut, partial) in outputs.flat_map(|(output, _)| output.commit()) {
                 data.partials.entry(cut).or_default().push(partial);
             }
         }

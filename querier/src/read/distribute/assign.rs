@@ -22,16 +22,18 @@ const MAX_BUNDLED_RANGE: Millis = Millis::from_seconds(8 * 86_400);
 /// What the ingesters have reported about one selection.
 #[derive(Debug, Default)]
 pub(super) struct Survey {
+    selection: usize,
     groups: BTreeMap<GroupKey, Group>,
     instances: Sharing,
     /// Exists while the label sets of all groups are known.
     label_sets: Option<Sharing>,
 }
 
-/// A group, and the replicas from which it can be read.
+/// A group in a selection, and the replicas from which it can be read.
 #[derive(Clone, Debug)]
 pub(super) struct Group {
     pub(super) key: GroupKey,
+    selection: usize,
     pub(super) handling: Handling,
     /// Set if the group must be aggregated together with the others that have this value.
     bundle: Option<GroupKey>,
@@ -52,6 +54,15 @@ pub(super) struct Job {
 }
 
 impl Job {
+    /// Returns the selection of the groups. For an aggregated join, that is any of its sides.
+    pub(super) fn selection(&self) -> usize {
+        self.groups[0].selection
+    }
+
+    pub(super) fn keys(&self) -> Vec<GroupKey> {
+        keys(&self.groups).collect()
+    }
+
     pub(super) fn n_series(&self) -> u64 {
         self.groups.iter().map(|group| group.n_series).sum()
     }
@@ -60,14 +71,20 @@ impl Job {
     pub(super) fn bundle_sizes(&self) -> Vec<u32> {
         let runs = self.groups.chunk_by(|a, b| a.bundle == b.bundle);
         runs.take_while(|run| run[0].is_bundled())
-            .map(|run| run.len() as u32)
+            .map(|run| keys(run).count() as u32)
             .collect()
     }
 }
 
+/// Iterates over the distinct keys of `groups`, in which the sides of a join follow each other.
+fn keys(groups: &[Group]) -> impl Iterator<Item = GroupKey> {
+    (groups.chunk_by(|a, b| a.key == b.key)).map(|sides| sides[0].key)
+}
+
 impl Survey {
-    pub(super) fn new(options: SummaryOptions) -> Self {
+    pub(super) fn new(selection: usize, options: SummaryOptions) -> Self {
         Self {
+            selection,
             label_sets: options.with_label_sets.then(Sharing::default),
             ..Self::default()
         }
@@ -102,6 +119,7 @@ impl Survey {
     fn group(&mut self, key: GroupKey) -> &mut Group {
         self.groups.entry(key).or_insert(Group {
             key,
+            selection: self.selection,
             handling: Handling::Aggregated,
             bundle: None,
             n_series: 0,
@@ -109,16 +127,25 @@ impl Survey {
         })
     }
 
-    /// Returns the groups with their replicas on the ingesters that `has_answered` in full.
-    pub(super) fn into_groups(
-        self,
+    /// Returns the groups of a selection, or of the `sides` of a join, with their replicas on the ingesters that `has_answered` in full.
+    pub(super) fn groups(
+        sides: Vec<Self>,
         may_aggregate: bool,
         has_answered: impl Fn(NodeId) -> bool,
     ) -> Vec<Group> {
-        let mut sharing = self.label_sets.unwrap_or(self.instances);
+        let (is_join, mut groups) = (sides.len() > 1, Vec::new());
+        let mut sharings = sides.into_iter().map(|side| {
+            groups.extend(side.groups.into_values());
+            side.label_sets.unwrap_or(side.instances)
+        });
+        let mut sharing = sharings.next().unwrap_or_default();
+        sharings.for_each(|other| sharing.add_all(other));
+        groups.dyn_sort_by_key(|group| group.key);
         let decide = |mut group: Group| {
             group.replicas.retain(|(node, _)| has_answered(*node));
-            group.bundle = sharing.bundle_of(group.key);
+            group.bundle = sharing
+                .bundle_of(group.key)
+                .or(is_join.then_some(group.key));
             group.handling = if group.handling == Handling::SmallSelection {
                 Handling::SmallSelection
             } else if group.best_replicas().is_empty() {
@@ -130,7 +157,7 @@ impl Survey {
             };
             group
         };
-        let units = units(self.groups.into_values().map(decide).collect());
+        let units = units(groups.into_iter().map(decide).collect());
         units.into_iter().flat_map(|unit| unit.groups).collect()
     }
 }
@@ -222,7 +249,7 @@ fn units(groups: Vec<Group>) -> Vec<Unit> {
                 group.handling == Handling::Aggregated && group.best_replicas().contains(node)
             })
         });
-        if !best.is_empty() && groups.len() <= MAX_BUNDLE {
+        if !best.is_empty() && keys(&groups).count() <= MAX_BUNDLE {
             units.push(Unit { groups, best });
             continue;
         }
@@ -273,18 +300,15 @@ pub(super) fn assign(groups: Vec<Group>, is_slow: impl Fn(NodeId) -> bool) -> Ve
                 group.handling,
                 Handling::SmallSelection | Handling::ReplicasDiffer
             );
-            let job = (
-                node,
-                group.handling == Handling::Aggregated,
-                best.len() > 1,
-                is_only_copy,
-            );
+            // One job aggregates all sides of a join, but sends the samples of one.
+            let sent = (group.handling != Handling::Aggregated).then_some(group.selection);
+            let job = (node, sent.is_none(), best.len() > 1, is_only_copy, sent);
             jobs.entry(job).or_default().push(group.clone());
         }
     }
     jobs.values_mut()
         .for_each(|groups| groups.dyn_sort_by_key(|group| !group.is_bundled()));
-    let job = |((node, is_aggregated, is_replaceable, is_only_copy), groups)| Job {
+    let job = |((node, is_aggregated, is_replaceable, is_only_copy, _), groups)| Job {
         node,
         is_aggregated,
         is_replaceable,
@@ -302,10 +326,13 @@ mod tests {
 
     /// Returns three groups with one instance on `nodes`, of which the last two differ only in the name of their metric.
     fn groups(lists_label_sets: [bool; 3], nodes: [&[u32]; 3]) -> Vec<Group> {
-        let mut survey = Survey::new(SummaryOptions {
-            with_label_sets: true,
-            ..SummaryOptions::default()
-        });
+        let mut survey = Survey::new(
+            0,
+            SummaryOptions {
+                with_label_sets: true,
+                ..SummaryOptions::default()
+            },
+        );
         for (i, (name, cluster)) in [("a", "east"), ("a", "west"), ("b", "west")]
             .into_iter()
             .enumerate()
@@ -326,7 +353,7 @@ mod tests {
                 .iter()
                 .for_each(|node| survey.add_summary(NodeId(*node), summary.clone()));
         }
-        survey.into_groups(true, |_| true)
+        Survey::groups(vec![survey], true, |_| true)
     }
 
     fn handlings(lists_label_sets: [bool; 3]) -> Vec<Handling> {

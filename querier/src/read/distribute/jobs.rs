@@ -20,12 +20,11 @@ use crate::read::{
 /// How long a busy ingester takes for an hour of one series. A job that is merely large is not repeated.
 const MICROS_PER_SERIES_HOUR: u64 = 20;
 
-/// One selection on the ingesters that have answered.
+/// One selection, or the sides of a join, on the ingesters that have answered.
 pub(super) struct PinnedReplicas<'a> {
     pub(super) distribution: &'a Distribution<'a>,
     pub(super) needed: Needed<'a>,
     pub(super) answers: &'a Answers<Pinned>,
-    pub(super) selection: usize,
     pub(super) aggregation: Option<&'a Aggregation>,
     /// The hedge delay of jobs whose groups differ on other replicas.
     pub(super) hedge: Option<Duration>,
@@ -35,6 +34,7 @@ pub(super) struct PinnedReplicas<'a> {
 /// The response to a job, which counts towards the limits of the query until it is dropped.
 pub(super) struct Output {
     fetch: Arc<Fetch>,
+    selection: usize,
     batches: Vec<ReadBatch>,
     n_samples: i64,
     n_bytes: i64,
@@ -53,8 +53,9 @@ impl Output {
         self.fetch.check_limits()
     }
 
-    /// Makes the response part of the result: adds its slices to a selection, and returns its states.
-    pub(super) fn commit(mut self, selection: usize) -> Vec<(usize, Partial)> {
+    /// Makes the response part of the result: adds its slices to their selection, and returns its states.
+    pub(super) fn commit(mut self) -> Vec<(usize, Partial)> {
+        let selection = self.selection;
         let (fetch, batches) = (Arc::clone(&self.fetch), std::mem::take(&mut self.batches));
         drop(self);
         let commit = |batch: ReadBatch| {
@@ -99,8 +100,8 @@ impl Replicas for PinnedReplicas<'_> {
     async fn read(&self, job: &Job) -> Result<(Output, BTreeSet<GroupKey>), ReadError> {
         let unpinned = || IngesterError::Failed("its summaries have no pin".to_owned());
         let (pin, is_local) = self.pinned(job.node).ok_or_else(unpinned)?;
-        let (selection, fetch) = (self.selection, self.distribution.fetch);
-        let keys: Vec<GroupKey> = job.groups.iter().map(|group| group.key).collect();
+        let (selection, fetch) = (job.selection(), self.distribution.fetch);
+        let keys = job.keys();
         let mode = match self.aggregation {
             Some(aggregation) if job.is_aggregated => ReadMode::Aggregated {
                 query: aggregation.clone(),
@@ -115,6 +116,7 @@ impl Replicas for PinnedReplicas<'_> {
         let span = tracing::info_span!("read", ingester = %id, selection, aggregated = job.is_aggregated, groups = keys.len(), series = Empty, samples = Empty);
         let mut output = Output {
             fetch: Arc::clone(fetch),
+            selection,
             batches: Vec::new(),
             n_samples: 0,
             n_bytes: 0,
@@ -155,7 +157,7 @@ impl Replicas for PinnedReplicas<'_> {
 
     fn hedge_delay(&self, job: &Job) -> Duration {
         let for_copies = self.distribution.scope.hedge.filter(|_| job.is_replaceable);
-        let range = self.distribution.request.selections[self.selection].range;
+        let range = self.distribution.request.selections[job.selection()].range;
         let n_hours = (range.end() - range.start()).as_millis().unsigned_abs() / 3_600_000;
         let work = job.n_series().saturating_mul(n_hours + 1);
         let expected = Duration::from_micros(work.saturating_mul(MICROS_PER_SERIES_HOUR));

@@ -15,13 +15,24 @@ impl Sharing {
     pub(super) fn add(&mut self, key: GroupKey, hashes: impl Iterator<Item = u64>) {
         for hash in hashes {
             let owner = *self.owners.entry(hash).or_insert(key);
-            if owner != key {
-                let (a, b) = (
-                    self.bundle_of(owner).unwrap_or(owner),
-                    self.bundle_of(key).unwrap_or(key),
-                );
-                self.parents.extend([(a, a.min(b)), (b, a.min(b))]);
-            }
+            self.unite(owner, key);
+        }
+    }
+
+    /// Adds all that was added to `other`.
+    pub(super) fn add_all(&mut self, other: Self) {
+        for (hash, key) in other.owners {
+            self.add(key, std::iter::once(hash));
+        }
+        for (key, parent) in other.parents {
+            self.unite(key, parent);
+        }
+    }
+
+    fn unite(&mut self, a: GroupKey, b: GroupKey) {
+        if a != b {
+            let [a, b] = [a, b].map(|key| self.bundle_of(key).unwrap_or(key));
+            self.parents.extend([(a, a.min(b)), (b, a.min(b))]);
         }
     }
 

@@ -48,7 +48,10 @@ pub fn evaluate_cut<'a>(
         accounting,
         ..*grid
     };
-    let evaluator = Evaluator::new(plan, grid, source, check, clock);
+    let evaluator = Evaluator {
+        has_divided_joins: true,
+        ..Evaluator::new(plan, grid, source, check, clock)
+    };
     evaluator.begin(grid)?;
     let series = match op {
         CutOp::Aggregate(call) => evaluator.states(call, grid)?,
@@ -199,9 +202,9 @@ impl Evaluator<'_> {
         width: usize,
         groups: &Groups<G>,
     ) -> Result<Option<&[PartialSeries]>, EvalError> {
-        match self.partials(call.cut) {
+        match self.partials(self.plan.cut_of(call)) {
             [only] if groups.len() == 0 && self.plan.order != ResultOrder::ByOperators => {
-                self.visit_partials(call.cut, grid, width, |_| Ok(()))?;
+                self.visit_partials(self.plan.cut_of(call), grid, width, |_| Ok(()))?;
                 Ok(Some(&only.series))
             }
             _ => Ok(None),
@@ -215,7 +218,7 @@ impl Evaluator<'_> {
         grid: Grid,
         groups: &mut Groups<GroupAccumulator<A>>,
     ) -> EvalResult {
-        self.visit_partials(call.cut, grid, A::WIDTH, |series| {
+        self.visit_partials(self.plan.cut_of(call), grid, A::WIDTH, |series| {
             groups
                 .of_labels(
                     series.labels.clone(),

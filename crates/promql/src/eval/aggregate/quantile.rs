@@ -34,7 +34,7 @@ impl Evaluator<'_> {
             self.annotate(Note::InvalidQuantile(quantiles.min()), &param.span);
         }
         let mut groups = self.group_values(call, grid)?;
-        self.visit_partials(call.cut, grid, 1, |series| {
+        self.visit_partials(self.plan.cut_of(call), grid, 1, |series| {
             let group = groups.of_labels(series.labels.clone(), series.drop_name, StepVec::default);
             series
                 .states(1)

@@ -177,7 +177,7 @@ impl Evaluator<'_> {
             self.set_samples(baseline)?;
             return states.iter().map(EvalSeries::of_state).try_for_each(send);
         }
-        self.visit_partials(call.cut, grid, 1, |series| {
+        self.visit_partials(self.plan.cut_of(call), grid, 1, |series| {
             let series = EvalSeries::of_state(series);
             self.add_samples(series.column.size())?;
             add(&mut groups, series)

@@ -55,6 +55,10 @@ impl Evaluator<'_> {
             group.series.push(series);
             Ok(())
         })?;
+        // Whether duplicates are an error depends on all series of the other side.
+        if self.has_divided_joins && !duplicates.is_empty() {
+            return Err(EvalError::Indivisible("a join has duplicate series"));
+        }
         let mut joiner = Joiner::new(call, self.plan.options.delayed_name_removal);
         let mut many_steps = StepSet::default();
         let mut first_error = None;
@@ -102,7 +106,13 @@ impl Evaluator<'_> {
             }
         }
         let (n_samples, mut series, notes) = joiner.finish();
-        self.annotate_all(notes, &call.span);
+        for note in notes {
+            // Each step has only the annotation of its last series.
+            if self.has_divided_joins {
+                return Err(EvalError::Indivisible("a join has annotations"));
+            }
+            self.annotate(note, &call.span);
+        }
         self.set_samples(baseline + n_samples)?;
         series.try_for_each(|series| series.unless_empty(&mut *sink))
     }

@@ -11,8 +11,6 @@ pub(crate) struct AggregateCall {
     pub(crate) arg_span: Span,
     /// The position of the whole aggregation.
     pub(crate) span: Span,
-    /// Its index among the cuts of the plan.
-    pub(crate) cut: Option<usize>,
 }
 
 /// The kinds of aggregations, by what they keep of a group.

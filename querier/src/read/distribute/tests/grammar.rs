@@ -1,7 +1,7 @@
 //! Random queries.
 use super::Dice;
 
-/// The productions of each symbol. `Q` is a query, `A` an aggregation, `G` a grouping, `V` a vector, `S` a selector and `M` a modifier.
+/// The productions of each symbol. `Q` is a query, `A` an aggregation, `G` a grouping, `V` a vector, `S` a selector, `J` a join and `M` a modifier.
 fn productions(symbol: char) -> &'static [&'static str] {
     match symbol {
         'Q' => &[
@@ -60,6 +60,9 @@ fn productions(symbol: char) -> &'static [&'static str] {
             "-(V)",
             "(V > 0.5)",
             "(V * 2)",
+            "(V J V)",
+            "(a J rate(b_total[35s] M))",
+            "(S J S M)",
             "timestamp(S)",
             "clamp_max(V, scalar(count(h)))",
             "(V * scalar(count(h)))",
@@ -78,6 +81,14 @@ fn productions(symbol: char) -> &'static [&'static str] {
             "h",
             "{__name__=~'a|b_total'}",
             "{job='0'}",
+        ],
+        'J' => &[
+            "+",
+            "+",
+            ">",
+            "* ignoring (x)",
+            "- on (job, instance, x) group_left ()",
+            "/ on (x)",
         ],
         'M' => &["", "", "", "", "", "offset 17s", "offset -11s", "@ end()"],
         _ => &[],

@@ -38,16 +38,21 @@ pub(super) struct Trial<'a> {
     pub(super) plan: &'a Plan,
 }
 
-struct Selection<'a> {
+struct Pins<'a> {
     trial: &'a Trial<'a>,
-    index: usize,
-    pins: Vec<PinnedSelection>,
+    /// By selection and ingester.
+    pins: Vec<Vec<PinnedSelection>>,
 }
 
 impl Trial<'_> {
     /// Gets the data of the query.
     pub(super) async fn data(&self, may_aggregate: bool) -> Result<Data, ReadError> {
-        let mut data = Data::default();
+        let (mut data, mut surveys) = (Data::default(), Vec::new());
+        let mut replicas = Pins {
+            trial: self,
+            pins: Vec::new(),
+        };
+        let is_aggregated = |index| may_aggregate && !self.plan.cuts_of(index).is_empty();
         for (index, selection) in self.plan.selections.iter().enumerate() {
             let pin = |db: &Tsdb| {
                 db.select(&selection.matchers, selection.range)
@@ -56,14 +61,13 @@ impl Trial<'_> {
                     .unwrap()
             };
             let pins: Vec<_> = self.databases.iter().map(pin).collect();
-            let is_aggregated = may_aggregate && !self.plan.cuts_of(index).is_empty();
             let options = SummaryOptions {
-                with_instances: is_aggregated,
-                with_label_sets: self.with_label_sets && !self.plan.relabels(index),
+                with_instances: is_aggregated(index),
+                with_label_sets: self.with_label_sets && !self.plan.combines_series(index),
                 with_running_digests: self.with_running_digests,
                 without_content: self.databases.len() == 1,
             };
-            let (mut survey, mut slices) = (Survey::new(options), Slices::default());
+            let (mut survey, mut slices) = (Survey::new(index, options), Slices::default());
             for (node, pin) in pins.iter().enumerate() {
                 for key in pin.groups() {
                     if self.behaviours[node] != Behaviour::SendsAtOnce {
@@ -79,43 +83,45 @@ impl Trial<'_> {
                     }
                 }
             }
-            let replicas = Selection {
-                trial: self,
-                index,
-                pins,
+            replicas.pins.push(pins);
+            surveys.push(Some(survey));
+            data.slices.push(slices);
+        }
+        for index in 0..surveys.len() {
+            let sides = if may_aggregate {
+                self.plan.sides_of(index)
+            } else {
+                vec![index]
             };
-            for (read, partials) in
-                dispatch(&replicas, survey.into_groups(is_aggregated, |_| true), &[]).await?
-            {
+            let sides = sides.into_iter().filter_map(|side| surveys[side].take());
+            let groups = Survey::groups(sides.collect(), is_aggregated(index), |_| true);
+            for (side, read, partials) in dispatch(&replicas, groups, &[]).await? {
                 for slice in read {
-                    slices.add(slice);
+                    data.slices[side].add(slice);
                 }
                 for (cut, partial) in partials {
                     data.partials.entry(cut).or_default().push(partial);
                 }
             }
-            data.slices.push(slices);
         }
         Ok(data)
     }
 }
 
-impl Replicas for Selection<'_> {
-    type Output = (Vec<GroupSlice>, Vec<(usize, Partial)>);
+impl Replicas for Pins<'_> {
+    type Output = (usize, Vec<GroupSlice>, Vec<(usize, Partial)>);
 
     async fn read(&self, job: &Job) -> Result<(Self::Output, BTreeSet<GroupKey>), ReadError> {
-        let (pin, behaviour) = (
-            &self.pins[job.node.0 as usize],
-            self.trial.behaviours[job.node.0 as usize],
-        );
+        let (index, node) = (job.selection(), job.node.0 as usize);
+        let (pin, behaviour) = (&self.pins[index][node], self.trial.behaviours[node]);
         if let Behaviour::Takes(millis) | Behaviour::Fails(millis) = behaviour {
             tokio::time::sleep(Duration::from_millis(millis)).await;
         }
         if let Behaviour::Fails(_) = behaviour {
             return Err(IngesterError::Failed("crashed".to_owned()).into());
         }
-        let keys: Vec<_> = job.groups.iter().map(|group| group.key).collect();
-        let read = |key, is_thinned| match &self.trial.plan.selections[self.index].windows {
+        let keys = job.keys();
+        let read = |key, is_thinned| match &self.trial.plan.selections[index].windows {
             // These groups are too small to be divided.
             windows if is_thinned => pin
                 .read_only_copy(key, *windows)
@@ -133,26 +139,30 @@ impl Replicas for Selection<'_> {
                 .into_iter()
                 .filter(|key| slices.iter().all(|slice| slice.group != *key))
                 .collect();
-            return Ok(((slices, Vec::new()), empty));
+            return Ok(((index, slices, Vec::new()), empty));
         }
         let plan = partial::plan(
             &partial::query_message(self.trial.text, self.trial.plan),
             NonZeroUsize::MIN,
         )
         .unwrap();
-        let labels = plan.grouping_labels(self.index);
-        let needs = Needs {
-            windows: plan.selections[self.index].windows,
+        let labels = plan.grouping_labels(index);
+        let needs = |side: usize| Needs {
+            windows: plan.selections[side].windows,
             labels: labels.as_deref(),
         };
         let groups = Groups {
-            selection: self.index,
+            selection: index,
             keys: &keys,
             bundle_sizes: &job.bundle_sizes(),
-            read_whole: &|key, windows| Ok(pin.read_only_copy(key, windows).unwrap()),
-            n_series: 0,
-            read: |key| {
-                let group = pin.open(key, needs, u64::MAX).unwrap();
+            read_whole: &|side, key, windows| {
+                Ok(self.pins[side][node].read_only_copy(key, windows).unwrap())
+            },
+            n_series: &|side, key| self.pins[side][node].n_series(key),
+            read: |side: usize, key| {
+                let group = self.pins[side][node]
+                    .open(key, needs(side), u64::MAX)
+                    .unwrap();
                 let parts = move |visit: &mut SliceVisitor<'_>| {
                     group.parts().try_for_each(|part| visit(&part.unwrap()))
                 };
@@ -169,7 +179,7 @@ impl Replicas for Selection<'_> {
             .map(|message| partial::from_message(message).unwrap())
             .collect();
         Ok((
-            (Vec::new(), partials),
+            (index, Vec::new(), partials),
             aggregated.empty.into_iter().collect(),
         ))
     }
