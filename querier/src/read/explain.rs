@@ -50,7 +50,7 @@ impl Handling {
             Self::SharedInstance => {
                 "sent by one replica: another group has the same job and instance"
             }
-            Self::SmallSelection => "sent at once: the selection is small",
+            Self::SmallSelection => "sent without a second call: the query selects few series",
             Self::ReplicasDiffer => "sent by all replicas: none has all samples",
         }
     }
