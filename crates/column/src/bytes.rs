@@ -55,6 +55,7 @@ pub struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     /// Begins at the first byte of `src`.
+    #[inline]
     pub fn new(src: &'a [u8]) -> Self {
         Self { src, at: 0 }
     }
@@ -68,6 +69,7 @@ impl<'a> Reader<'a> {
     }
 
     /// Returns the bytes that were not read yet.
+    #[inline]
     pub fn rest(&self) -> &'a [u8] {
         &self.src[self.at..]
     }
@@ -76,6 +78,7 @@ impl<'a> Reader<'a> {
     ///
     /// # Errors
     /// There are trailing bytes.
+    #[inline]
     pub fn finish(&self) -> Result<(), DecodeError> {
         match self.rest() {
             [] => Ok(()),

@@ -192,6 +192,7 @@ fn evaluate(
                         tsdb::Needs {
                             windows: selection.windows,
                             labels: None,
+                            is_read_once: true,
                         },
                         days,
                     )?

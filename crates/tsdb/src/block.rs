@@ -201,6 +201,16 @@ impl BlockHead {
         }
     }
 
+    /// Adds the times of the rows from `first` on to `distances`.
+    fn add_times(&self, first: usize, distances: &mut [i64]) {
+        let add = |(distance, at): (&mut i64, i64)| *distance = distance.wrapping_add(at);
+        let distances = distances.iter_mut();
+        match &self.sealed {
+            Some(sealed) => distances.zip(sealed.rows.times[first..].iter().copied()).for_each(add),
+            None => distances.zip(self.rows[first..].iter().map(|row| row.at.as_millis())).for_each(add),
+        }
+    }
+
     /// Returns the range from the first to the last slot.
     pub(crate) fn slots(&self) -> TimeRange {
         let last = self.n_rows() - 1;

@@ -146,11 +146,7 @@ impl Column {
         }
         let part = self.rows.count_below(kept.start)..self.rows.count_below(kept.end);
         self.rows = self.rows.slice(part.clone());
-        let times = self
-            .times
-            .get(part.clone())
-            .filter(|times| times.iter().any(|time| *time != OWN_TIME));
-        self.times = times.unwrap_or_default().to_vec();
+        self.times = crop_times(std::mem::take(&mut self.times), part.clone());
         let values = std::mem::take(&mut self.values);
         self.values.append(values, part);
     }
@@ -188,6 +184,24 @@ impl Column {
     /// Returns the explicit timestamp of the sample `i`, or [`OWN_TIME`].
     fn time(&self, i: usize) -> i64 {
         self.times.get(i).copied().unwrap_or(OWN_TIME)
+    }
+}
+
+/// Returns a `part` of the times of a column, or none if that has no explicit timestamp.
+#[inline]
+fn crop_times(mut times: Vec<i64>, part: Range<usize>) -> Vec<i64> {
+    match times.get(part.clone()) {
+        Some(all) if all.len() == times.len() => times,
+        Some(kept) if kept.iter().any(|time| *time != OWN_TIME) => {
+            // A long part keeps its memory, into which the samples of later blocks are appended.
+            if 2 * kept.len() < times.len() {
+                return kept.to_vec();
+            }
+            times.truncate(part.end);
+            times.drain(..part.start);
+            times
+        }
+        _ => Vec::new(),
     }
 }
 
@@ -389,10 +403,11 @@ fn push_series(
         OWN_TIME => rows[row as usize].at,
         time => Timestamp::from_millis(time),
     };
-    let times = if column.times.is_empty() {
-        Vec::new()
-    } else {
+    let times = if column.times.contains(&OWN_TIME) {
         (column.times.into_iter().zip(&column.rows).map(sample_time)).collect()
+    } else {
+        // This reuses the memory, and copies nothing.
+        column.times.into_iter().map(Timestamp::from_millis).collect()
     };
     all.push(SeriesSlice {
         labels: labels.clone(),

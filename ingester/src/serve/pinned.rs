@@ -313,9 +313,10 @@ impl PinnedQuery {
         }
         let pinned = &self.selections;
         let labels = plan.grouping_labels(selection);
+        let is_read_once = plan.cuts_of(selection).len() == 1;
         let needs = |side: usize| Needs {
             windows: self.windows[side],
-            labels: labels.as_deref(),
+            labels: labels.as_deref(), is_read_once,
         };
         let groups = Groups {
             selection,

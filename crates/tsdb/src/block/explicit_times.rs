@@ -182,9 +182,7 @@ fn decode(
         .as_range()
         .filter(|rows| rows.len() == distances.len())
     {
-        for (distance, row) in distances.iter_mut().zip(rows) {
-            *distance = head.time_of(row as usize).wrapping_add(*distance);
-        }
+        head.add_times(rows.start as usize, &mut distances);
         return Ok(distances);
     }
     let mut times = vec![OWN_TIME; present.len()];

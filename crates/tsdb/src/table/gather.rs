@@ -4,8 +4,8 @@ use std::{collections::BTreeMap, ops::Range};
 use foldhash::{HashMap, HashMapExt as _};
 use model::{Labels, Presence};
 
-use super::{Column, MergedRows, Table};
-use crate::row::{DictionaryId, OWN_TIME, Ordinal};
+use super::{Column, MergedRows, Table, crop_times};
+use crate::row::{DictionaryId, Ordinal};
 
 /// Where the rows of a table are among the merged rows.
 #[derive(Clone, Debug)]
@@ -121,7 +121,6 @@ pub(super) fn gather<'a>(
     let (has_several_dictionaries, has_repeated_dictionary) =
         (widths.len() > 1, widths.len() < parts.len());
     let n_columns = widths.into_values().sum();
-    let mut merged: Vec<(&Labels, Column)> = Vec::with_capacity(n_columns);
     let mut by_ordinal: HashMap<(DictionaryId, Ordinal), Option<usize>> =
         HashMap::with_capacity(if has_repeated_dictionary {
             n_columns
@@ -134,16 +133,20 @@ pub(super) fn gather<'a>(
         } else {
             0
         });
-    for (table, mapping) in parts {
-        for column in table.columns {
-            let (next, mut own) = (merged.len(), None);
+    // The labels of each series with the number of its timestamps, and the series of each column.
+    let mut series: Vec<(&Labels, usize)> = Vec::with_capacity(n_columns);
+    let mut indexes = Vec::with_capacity(parts.iter().map(|(table, _)| table.columns.len()).sum());
+    for (table, _) in &parts {
+        for column in &table.columns {
             let mut find = || {
-                let labels = *own.insert(labels(table.dictionary, column.ordinal)?);
-                Some(if has_several_dictionaries {
+                let (labels, next) = (labels(table.dictionary, column.ordinal)?, series.len());
+                let index = if has_several_dictionaries {
                     *by_labels.entry(labels).or_insert(next)
                 } else {
                     next
-                })
+                };
+                series.extend((index == next).then_some((labels, 0)));
+                Some(index)
             };
             let index = if has_repeated_dictionary {
                 *by_ordinal
@@ -152,11 +155,35 @@ pub(super) fn gather<'a>(
             } else {
                 find()
             };
-            match (index, own) {
-                (Some(index), _) if index < next => append(&mut merged[index].1, column, mapping),
-                (_, Some(labels)) => merged.push((labels, mapped(column, mapping))),
-                (_, None) => {}
+            if let Some(index) = index {
+                series[index].1 += column.times.len();
             }
+            indexes.push(index);
+        }
+    }
+    join(parts, &series, indexes)
+}
+
+/// Appends each column of `parts` to the one of `series` that `indexes` names. Series are numbered by their first column.
+fn join<'a>(
+    parts: Vec<(Table, &RowMapping)>,
+    series: &[(&'a Labels, usize)],
+    indexes: Vec<Option<usize>>,
+) -> Vec<(&'a Labels, Column)> {
+    let mut merged: Vec<(&Labels, Column)> = Vec::with_capacity(series.len());
+    let mut indexes = indexes.into_iter();
+    for (table, mapping) in parts {
+        for (column, index) in table.columns.into_iter().zip(&mut indexes) {
+            let Some(index) = index else { continue };
+            let (labels, n_times) = series[index];
+            let Some((_, target)) = merged.get_mut(index) else {
+                merged.push((labels, mapped(column, mapping)));
+                continue;
+            };
+            if !target.times.is_empty() {
+                (target.times).reserve_exact(n_times.saturating_sub(target.times.len()));
+            }
+            append(target, column, mapping);
         }
     }
     merged
@@ -287,11 +314,9 @@ impl RowRun {
                     target.omitted.push(shift(i), omitted);
                 }
             }
-            if target.times.is_empty() && part.times.len() == values.len() {
-                target.times = part.times;
-            } else if let Some(times) = part.times.get(values.clone())
-                && (!target.times.is_empty() || times.iter().any(|time| *time != OWN_TIME))
-            {
+            if target.times.is_empty() {
+                target.times = crop_times(part.times, values.clone());
+            } else if let Some(times) = part.times.get(values.clone()) {
                 target.times.extend_from_slice(times);
             }
             target.values.append(part.values, values);

@@ -36,6 +36,8 @@ pub struct Needs<'n> {
     /// The labels that series must have beside their name, if they may lose the others and so become equal. A series with a type or a
     /// unit stays whole.
     pub labels: Option<&'n [&'n str]>,
+    /// Whether the parts of an open group are read only once, and right away.
+    pub is_read_once: bool,
 }
 
 /// How the series of a read are returned.

@@ -198,7 +198,7 @@ impl PinnedSelection {
             }
             let needs = Needs {
                 windows,
-                labels: None,
+                ..Needs::default()
             };
             let slices = self.intact(key, |reader| {
                 self.begin(key, &group.series, needs, reader)?

@@ -23,8 +23,8 @@ fn series_lose_other_labels_unless_something_depends_on_them() {
             .open(
                 GROUP,
                 Needs {
-                    windows: None,
                     labels: Some(&["zone"]),
+                    ..Needs::default()
                 },
                 1,
             )
