@@ -176,6 +176,19 @@ impl Values {
         Ok([run].into_iter().collect())
     }
 
+    /// Moves `reader` past `n` values.
+    ///
+    /// # Errors
+    /// The bytes are malformed.
+    pub fn skip(reader: &mut Reader<'_>, n: usize) -> Result<(), DecodeError> {
+        let begin = reader.clone();
+        if floats::check(reader, n, n)? == Validity::Unknown {
+            *reader = begin;
+            floats::decode(reader, n)?;
+        }
+        Ok(())
+    }
+
     /// Like [`Self::read`], but decodes the values.
     ///
     /// # Errors

@@ -11,7 +11,9 @@ use rocksdb::{
     IteratorMode, MultiThreaded, Options, ReadOptions, SstFileWriter, WriteBatch, WriteOptions,
     checkpoint::Checkpoint,
 };
-use store::{Batch, Change, Entry, KeyRange, Scan, Store, StoreError, StoreErrorKind, StoreUsage};
+use store::{
+    Batch, Borrowed, Change, Entry, KeyRange, Scan, Store, StoreError, StoreErrorKind, StoreUsage,
+};
 
 use crate::{
     Tuning,
@@ -228,13 +230,13 @@ impl Db {
         family: &str,
         key: &[u8],
         options: &ReadOptions,
-    ) -> Result<Option<Vec<u8>>, StoreError> {
+    ) -> Result<Option<rocksdb::DBPinnableSlice<'_>>, StoreError> {
         let Some(Place { handle, prefix }) = self.find(family) else {
             return Ok(None);
         };
         let value = self
             .rocks
-            .get_cf_opt(&handle, prefix.key(key.to_vec()), options);
+            .get_pinned_cf_opt(&handle, prefix.key(key.to_vec()), options);
         value.map_err(|e| failed(format!("read from the family {family}"), e))
     }
 
@@ -305,13 +307,21 @@ impl Store for Db {
     }
 
     fn get(&self, family: &str, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        self.get_with(family, key, &ReadOptions::default())
+        let value = self.get_with(family, key, &ReadOptions::default())?;
+        Ok(value.map(|value| value.to_vec()))
+    }
+
+    fn get_borrowed(&self, family: &str, key: &[u8]) -> Result<Option<Borrowed<'_>>, StoreError> {
+        let value = self.get_with(family, key, &ReadOptions::default())?;
+        Ok(value.map(|value| Box::new(value) as _))
     }
 
     fn get_once(&self, family: &str, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
         let mut options = ReadOptions::default();
         options.fill_cache(false);
-        self.get_with(family, key, &options)
+        Ok(self
+            .get_with(family, key, &options)?
+            .map(|value| value.to_vec()))
     }
 
     fn scan(&self, family: &str, range: KeyRange) -> Result<Scan<'_>, StoreError> {

@@ -6,7 +6,7 @@ mod error;
 mod key_range;
 mod memory;
 
-use std::{fmt, path::Path};
+use std::{fmt, ops::Deref, path::Path};
 
 pub use batch::{Batch, Change};
 pub use error::{StoreError, StoreErrorKind};
@@ -15,6 +15,9 @@ pub use memory::MemoryStore;
 
 /// A key and its value.
 pub type Entry = (Vec<u8>, Vec<u8>);
+
+/// A value that may still be in the memory of the store, where it stays until this is dropped.
+pub type Borrowed<'a> = Box<dyn Deref<Target = [u8]> + 'a>;
 
 /// Entries in ascending order of their keys, as of the moment when the scan began.
 pub type Scan<'a> = Box<dyn Iterator<Item = Result<Entry, StoreError>> + Send + 'a>;
@@ -58,6 +61,11 @@ pub trait Store: Send + Sync + fmt::Debug {
     ///
     /// An error of [`StoreErrorKind::Corrupt`] stands for the corrupt part; the intact entries behind it follow.
     fn scan(&self, family: &str, range: KeyRange) -> Result<Scan<'_>, StoreError>;
+
+    /// Like [`Store::get`], without a copy of the value.
+    fn get_borrowed(&self, family: &str, key: &[u8]) -> Result<Option<Borrowed<'_>>, StoreError> {
+        Ok(self.get(family, key)?.map(|value| Box::new(value) as _))
+    }
 
     /// Like [`Store::get`], without displacing other entries from the cache.
     fn get_once(&self, family: &str, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {

@@ -21,6 +21,7 @@ use std::{ops::Range, sync::Arc};
 use column::Values;
 use model::{Presence, RowHeader, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
+use store::Borrowed;
 
 use self::{builder::encode_chunk, chain::Chain, explicit_times::TimesReader};
 pub(crate) use self::{
@@ -206,8 +207,12 @@ impl BlockHead {
         let add = |(distance, at): (&mut i64, i64)| *distance = distance.wrapping_add(at);
         let distances = distances.iter_mut();
         match &self.sealed {
-            Some(sealed) => distances.zip(sealed.rows.times[first..].iter().copied()).for_each(add),
-            None => distances.zip(self.rows[first..].iter().map(|row| row.at.as_millis())).for_each(add),
+            Some(sealed) => distances
+                .zip(sealed.rows.times[first..].iter().copied())
+                .for_each(add),
+            None => distances
+                .zip(self.rows[first..].iter().map(|row| row.at.as_millis()))
+                .for_each(add),
         }
     }
 
@@ -341,10 +346,14 @@ impl BlockHead {
     }
 
     /// Checks a stored `chunk` that lends timestamps.
-    pub(crate) fn encoded_columns(&self, chunk: &[u8]) -> Result<Lender, DecodeError> {
+    pub(crate) fn encoded_columns<'e>(
+        &self,
+        chunk: Borrowed<'e>,
+    ) -> Result<Lender<'e>, DecodeError> {
         Ok(Lender::Columns {
             n_rows: self.n_rows(),
-            bytes: open(chunk)?.1.rest().to_vec(),
+            n_bytes: open(&chunk)?.1.rest().len(),
+            entry: chunk,
         })
     }
 

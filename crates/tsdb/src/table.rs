@@ -407,7 +407,11 @@ fn push_series(
         (column.times.into_iter().zip(&column.rows).map(sample_time)).collect()
     } else {
         // This reuses the memory, and copies nothing.
-        column.times.into_iter().map(Timestamp::from_millis).collect()
+        column
+            .times
+            .into_iter()
+            .map(Timestamp::from_millis)
+            .collect()
     };
     all.push(SeriesSlice {
         labels: labels.clone(),

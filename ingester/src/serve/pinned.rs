@@ -316,7 +316,8 @@ impl PinnedQuery {
         let is_read_once = plan.cuts_of(selection).len() == 1;
         let needs = |side: usize| Needs {
             windows: self.windows[side],
-            labels: labels.as_deref(), is_read_once,
+            labels: labels.as_deref(),
+            is_read_once,
         };
         let groups = Groups {
             selection,

@@ -42,7 +42,11 @@ pub(crate) fn decode_part(
             // Most columns are whole numbers.
             match (first, divisor, header.exponent) {
                 (0, 1, 0) => values.extend(integers.iter().map(|q| *q as f64)),
-                (_, _, 0) => values.extend(integers.iter().map(|q| first.wrapping_add(q.wrapping_mul(divisor)) as f64)),
+                (_, _, 0) => values.extend(
+                    integers
+                        .iter()
+                        .map(|q| first.wrapping_add(q.wrapping_mul(divisor)) as f64),
+                ),
                 _ => values.extend(
                     integers
                         .iter()

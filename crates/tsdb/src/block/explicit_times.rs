@@ -9,6 +9,7 @@ use std::collections::hash_map::Entry;
 use column::Values;
 use foldhash::HashMap;
 use model::{Presence, RowHeader};
+use store::Borrowed;
 use xxhash_rust::xxh3::xxh3_128;
 
 use super::{BlockHead, EXTRAS, TIMES_BORROWED, TIMES_FOLLOW};
@@ -41,20 +42,24 @@ pub(super) struct Lenders {
 }
 
 /// What lends timestamps.
-pub(crate) enum Lender {
-    /// The columns of a chunk or of a summary, still encoded.
-    Columns { n_rows: usize, bytes: Vec<u8> },
+pub(crate) enum Lender<'e> {
+    /// The columns of a chunk or of a summary, still encoded. They are the last `n_bytes` before the checksum of `entry`.
+    Columns {
+        n_rows: usize,
+        n_bytes: usize,
+        entry: Borrowed<'e>,
+    },
     /// The encoded timestamps alone.
     Apart(Vec<u8>),
 }
 
 /// Loads the chunk or the summary with a number.
-pub(crate) type LoadColumns<'l> = &'l dyn Fn(u16) -> Result<Lender, DecodeError>;
+pub(crate) type LoadColumns<'l> = &'l dyn Fn(u16) -> Result<Lender<'l>, DecodeError>;
 
 /// Decodes timestamps, and loads each chunk that lends some only once.
 pub(super) struct TimesReader<'l> {
     load: LoadColumns<'l>,
-    loaded: HashMap<u16, Lender>,
+    loaded: HashMap<u16, Lender<'l>>,
 }
 
 impl Lenders {
@@ -143,11 +148,18 @@ impl<'l> TimesReader<'l> {
     }
 }
 
-impl Lender {
+impl Lender<'_> {
     /// Returns the encoded timestamps of the column at `position`.
     fn times_at(&self, position: usize) -> Result<Reader<'_>, DecodeError> {
         let (n_rows, mut columns) = match self {
-            Self::Columns { n_rows, bytes } => (*n_rows, Reader::new(bytes)),
+            Self::Columns {
+                n_rows,
+                n_bytes,
+                entry,
+            } => {
+                let end = entry.len() - size_of::<u32>();
+                (*n_rows, Reader::new(&entry[end - n_bytes..end]))
+            }
             Self::Apart(times) => return Ok(Reader::new(times)),
         };
         for _ in 0..position {
@@ -162,7 +174,7 @@ impl Lender {
         if kind & EXTRAS != 0 {
             reader.bytes()?;
         }
-        Values::read(&mut reader, n, 0..n)?;
+        Values::skip(&mut reader, n)?;
         Ok(reader)
     }
 }

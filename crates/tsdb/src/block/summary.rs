@@ -267,19 +267,20 @@ impl HourlySummary {
 }
 
 /// Checks the stored `summary` of a chunk with `n_columns`, which lends timestamps.
-pub(crate) fn encoded_columns(
-    summary: &[u8],
+pub(crate) fn encoded_columns<'e>(
+    summary: store::Borrowed<'e>,
     rows: &PackedRows,
     n_columns: usize,
-) -> Result<Lender, DecodeError> {
-    let mut reader = Reader::new(open(summary, VERSION)?);
+) -> Result<Lender<'e>, DecodeError> {
+    let mut reader = Reader::new(open(&summary, VERSION)?);
     let n_rows = presence::decode(&mut reader, rows.len())?.len();
     for _ in 0..n_columns {
         reader.bytes()?;
     }
     Ok(Lender::Columns {
         n_rows,
-        bytes: reader.rest().to_vec(),
+        n_bytes: reader.rest().len(),
+        entry: summary,
     })
 }
 

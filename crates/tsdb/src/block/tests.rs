@@ -56,21 +56,25 @@ fn read(
                 offset: 0,
                 what: "no such chunk",
             })?;
-            head.chunk_columns(number, chunk, wanted, &loader(&head, encoded), &mut columns)?;
+            head.chunk_columns(
+                number,
+                chunk,
+                wanted,
+                &|number| lender(&head, encoded, number),
+                &mut columns,
+            )?;
         }
     }
     Ok((head, columns))
 }
 
-fn loader(head: &BlockHead, encoded: &EncodedBlock) -> impl Fn(u16) -> Result<Lender, DecodeError> {
-    |number| {
-        head.encoded_columns(
-            encoded
-                .chunks
-                .get(usize::from(number))
-                .map_or(&[], |chunk| chunk),
-        )
-    }
+fn lender(
+    head: &BlockHead,
+    encoded: &EncodedBlock,
+    number: u16,
+) -> Result<Lender<'static>, DecodeError> {
+    let chunk = encoded.chunks.get(usize::from(number));
+    head.encoded_columns(Box::new(chunk.cloned().unwrap_or_default()))
 }
 
 fn same(a: &[Column], b: &[Column]) -> bool {
@@ -164,7 +168,7 @@ proptest! {
             let wanted = RoaringBitmap::from_iter([whole.ordinal.0]);
             let mut found = Vec::new();
             match encoded.chunks.get(i / CHUNK) {
-                Some(chunk) => head.chunk_columns((i / CHUNK) as u16, chunk, &(&wanted).into(), &loader(&head, &encoded), &mut found),
+                Some(chunk) => head.chunk_columns((i / CHUNK) as u16, chunk, &(&wanted).into(), &|number| lender(&head, &encoded, number), &mut found),
                 None => head.inline_columns(&(&wanted).into(), &mut found),
             }.unwrap();
             let mut part = Column::new(whole.ordinal);

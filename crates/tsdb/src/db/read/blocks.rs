@@ -3,7 +3,7 @@ use std::{cell::Cell, sync::Arc};
 
 use model::{GroupKey, Presence, TimeRange};
 use roaring::RoaringBitmap;
-use store::KeyRange;
+use store::{Borrowed, KeyRange};
 
 use super::store_reader::StoreReader;
 use crate::{
@@ -199,7 +199,7 @@ impl StoreReader<'_> {
     ) -> Result<(), TsdbError> {
         let StoredBlock { family, id, head } = block;
         self.with_entries(family, |get| {
-            let load = |lender| head.encoded_columns(&get(id.key(CHUNK).u16(lender).bytes())?);
+            let load = |lender| head.encoded_columns(get(id.key(CHUNK).u16(lender).bytes())?);
             self.with_chunk(block, number, |chunk| {
                 head.chunk_columns(number, chunk, wanted, &load, columns)
             })
@@ -207,15 +207,17 @@ impl StoreReader<'_> {
     }
 
     /// Lets `decode` get further entries of `family`. If the store fails meanwhile, its error is returned, so that it does not count as damage.
-    pub(super) fn with_entries<T>(
-        &self,
+    pub(super) fn with_entries<'s, T>(
+        &'s self,
         family: &str,
-        decode: impl FnOnce(&dyn Fn(Vec<u8>) -> Result<Vec<u8>, DecodeError>) -> Result<T, TsdbError>,
+        decode: impl FnOnce(
+            &dyn Fn(Vec<u8>) -> Result<Borrowed<'s>, DecodeError>,
+        ) -> Result<T, TsdbError>,
     ) -> Result<T, TsdbError> {
         let failure = Cell::new(None);
         let decoded = decode(&|key| {
             let entry = self
-                .get(family, &key)
+                .get_borrowed(family, &key)
                 .map_err(|error| failure.set(Some(error)));
             entry.ok().flatten().ok_or(MISSING_CHUNK)
         });
@@ -230,7 +232,7 @@ impl StoreReader<'_> {
     ) -> Result<T, TsdbError> {
         let StoredBlock { family, id, .. } = block;
         let chunk = self
-            .get(family, &id.key(CHUNK).u16(number).bytes())?
+            .get_borrowed(family, &id.key(CHUNK).u16(number).bytes())?
             .ok_or(MISSING_CHUNK);
         chunk.and_then(|chunk| decode(&chunk)).map_err(|source| {
             TsdbError::corrupt(

@@ -2,7 +2,7 @@
 use std::cell::RefCell;
 
 use model::{GroupKey, TimeRange};
-use store::{KeyRange, Scan, StoreError};
+use store::{Borrowed, KeyRange, Scan, StoreError};
 
 use crate::{
     db::{Tsdb, state::damage::unless_corrupt},
@@ -80,6 +80,20 @@ impl StoreReader<'_> {
         match self.purpose {
             ReadPurpose::Query => self.db.store.scan(family, range),
             ReadPurpose::Maintenance => self.db.store.scan_once(family, range),
+        }
+    }
+
+    /// Like [`Self::get`], for a large entry of which a query needs little.
+    pub(super) fn get_borrowed(
+        &self,
+        family: &str,
+        key: &[u8],
+    ) -> Result<Option<Borrowed<'_>>, StoreError> {
+        match self.purpose {
+            ReadPurpose::Query => self.db.store.get_borrowed(family, key),
+            ReadPurpose::Maintenance => {
+                Ok(self.get(family, key)?.map(|value| Box::new(value) as _))
+            }
         }
     }
 

@@ -137,16 +137,17 @@ impl StoreReader<'_> {
         statistic: Statistic,
     ) -> Result<Vec<HourlySummary>, TsdbError> {
         let StoredBlock { family, id, head } = block;
-        let (Some(sealed), Some(stored)) =
-            (&head.sealed, self.get(family, &id.summary_key(number))?)
-        else {
+        let (Some(sealed), Some(stored)) = (
+            &head.sealed,
+            self.get_borrowed(family, &id.summary_key(number))?,
+        ) else {
             return Ok(Vec::new());
         };
         let what = || format!("summary {number} of {}", id.description());
         self.with_entries(family, |get| {
             let load = |lender| {
                 summary::encoded_columns(
-                    &get(id.summary_key(lender))?,
+                    get(id.summary_key(lender))?,
                     &sealed.rows,
                     head.chunk_ordinals(lender).len(),
                 )

@@ -149,7 +149,8 @@ impl Replicas for Pins<'_> {
         let labels = plan.grouping_labels(index);
         let needs = |side: usize| Needs {
             windows: plan.selections[side].windows,
-            labels: labels.as_deref(), is_read_once: plan.cuts_of(index).len() == 1,
+            labels: labels.as_deref(),
+            is_read_once: plan.cuts_of(index).len() == 1,
         };
         let groups = Groups {
             selection: index,

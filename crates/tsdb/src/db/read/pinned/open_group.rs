@@ -43,13 +43,15 @@ impl PinnedSelection {
                 whole.extend(slices.into_iter().map(Cow::Owned))
             }
             Some(group) => {
-                let begin = || self.intact(key, |reader| self.begin(key, &group.series, needs, reader));
+                let begin =
+                    || self.intact(key, |reader| self.begin(key, &group.series, needs, reader));
                 let read = begin()?;
                 let parts = read.divide(&self.db.families.volumes, max_days);
                 // Each read of a part would copy what is not sealed.
                 if parts.is_empty() || (parts.len() == 1 && needs.is_read_once) {
                     let windows = needs.windows.as_ref().filter(|_| !parts.is_empty());
-                    let mut slices = self.intact(key, |reader| read.into_slices(windows, reader))?;
+                    let mut slices =
+                        self.intact(key, |reader| read.into_slices(windows, reader))?;
                     if windows.is_some() && !slices.iter().all(is_exact) {
                         slices = self.intact(key, |reader| begin()?.into_slices(None, reader))?;
                     }
