@@ -312,6 +312,10 @@ async fn a_team_sees_and_cancels_its_own_queries_in_any_querier() {
         (&shop, "m{pod='a'}"),
         (&other, "m{pod='b'}"),
         (&bank, "m{pod='c'}"),
+        (
+            &bank.with_header("x-pleiades-usage", "ignore"),
+            "m{pod='d'}",
+        ),
     ] {
         api.answer(&Query::instant(text, now())).await.unwrap();
     }

@@ -17,6 +17,8 @@ use super::{Asker, shape::shape};
 
 /// The number of ended queries that are kept, and of ended rules.
 const MAX_ENDED: usize = 10_000;
+/// The queries of the web UI and other tools are kept only from this duration on, since they would fill the ranking.
+const MIN_UNCOUNTED: Duration = Duration::from_secs(1);
 /// Longer texts are cut.
 const MAX_TEXT_BYTES: usize = 1000;
 /// The most readers that are named for one kind of query.
@@ -114,6 +116,9 @@ impl Activity {
         };
         let mut state = self.state.lock();
         state.running.remove(&query.number);
+        if !(query.asker.is_counted || query.asker.is_rule) && ended.duration < MIN_UNCOUNTED {
+            return;
+        }
         let all = &mut state.ended[usize::from(query.asker.is_rule)];
         if all.len() == MAX_ENDED {
             all.pop_front();
