@@ -11,6 +11,9 @@ export const essentials = {
     await lookInto("HighErrorRate");
     await page.locator(".legend").getByText("checkout-api").waitFor();
     await page.goBack();
+    await page.locator(".alert", { hasText: "HighErrorRate" }).getByRole("link", { name: "checkout-api" }).click();
+    await sees("metrics of checkout-api differ from yesterday");
+    await page.goBack();
     await lookInto("TargetMissing");
     await sees("wants indexer");
     await page.goBack();

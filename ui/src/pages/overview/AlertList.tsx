@@ -43,8 +43,9 @@ function Row({ alert, rule, level, threshold }: ActiveAlert) {
   const { summary, description, message } = alert.annotations;
   const text = summary ?? description ?? message ?? subjectOf(alert).map(([, value]) => value).join(", ");
   const isPending = alert.state === "pending" && !!rule.duration;
+  const { job, namespace } = alert.labels;
   // A graph of `absent` says nothing about the reason.
-  const missing = rule.query.startsWith("absent(up{") && alert.labels["job"];
+  const missing = rule.query.startsWith("absent(up{") && job;
   return (
     <div class="alert" data-row>
       <Badge level={level}>
@@ -53,7 +54,12 @@ function Row({ alert, rule, level, threshold }: ActiveAlert) {
       <div>
         <a href={link("alerts", { search: alert.labels["alertname"] ?? "" })}>
           <b>{alert.labels["alertname"]}</b>
-        </a>
+        </a>{" "}
+        {job && !missing && (
+          <a class="second" title={`Explore ${job}`} href={link("explore", namespace ? { namespace, job } : { job })}>
+            {job}
+          </a>
+        )}
         <p class="cut">{text}</p>
       </div>
       {values ? <Spark values={values} limit={threshold?.limit} width={150} height={28} /> : <span class="spark" />}
