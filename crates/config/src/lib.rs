@@ -40,6 +40,7 @@ mod storage;
 mod teams;
 mod text;
 mod tracing;
+mod url_parts;
 mod web;
 mod yaml;
 
@@ -90,4 +91,5 @@ pub use teams::{
 };
 pub use text::{decode_text, read_text};
 pub use tracing::{Tracing, TracingClient};
+pub use url_parts::{has_invalid_port, mask_password};
 pub use web::{ClientAuth, RateLimit, ServerTls, WebConfig};

@@ -51,7 +51,7 @@ pub(crate) fn redacted_yaml(mut root: Node, kept: &[&str]) -> String {
 fn redact(node: &mut Node, kept: &[&str]) {
     match &mut node.value {
         Value::Null => {}
-        Value::Scalar { text, .. } => *text = without_password(text),
+        Value::Scalar { text, .. } => mask_url(text, false),
         Value::Sequence(items) => items.iter_mut().for_each(|item| redact(item, kept)),
         Value::Mapping(pairs) => {
             for (key, value) in pairs {
@@ -59,7 +59,10 @@ fn redact(node: &mut Node, kept: &[&str]) {
                 if SECRETS.contains(&name) {
                     hide(value);
                 } else if !kept.contains(&name) && !LABELS.contains(&name) {
-                    redact(value, kept);
+                    match &mut value.value {
+                        Value::Scalar { text, .. } => mask_url(text, name.ends_with("url")),
+                        _ => redact(value, kept),
+                    }
                 }
             }
         }
@@ -199,19 +202,15 @@ fn scalar_text(scalar: &str, plain: bool) -> String {
     quoted + "\""
 }
 
-/// Replaces the password in a URL with `xxxxx`.
-fn without_password(text: &str) -> String {
-    let hidden = || {
-        let (scheme, rest) = text.split_once("://")?;
-        let host_end = rest.find(['/', '?', '#']).unwrap_or(rest.len());
-        let (user, host) = rest[..host_end].rsplit_once('@')?;
-        let (name, _) = user.split_once(':')?;
-        Some(format!(
-            "{scheme}://{name}:xxxxx@{host}{}",
-            &rest[host_end..]
-        ))
-    };
-    hidden().unwrap_or_else(|| text.to_owned())
+/// Replaces the password in a URL with `xxxxx`. A text that may be no URL, such as a regular expression, needs a scheme and a login.
+fn mask_url(text: &mut String, is_url: bool) {
+    let authority = text
+        .split("://")
+        .nth(1)
+        .and_then(|rest| rest.split('/').next());
+    if is_url || authority.is_some_and(|authority| authority.contains('@')) {
+        *text = crate::mask_password(text, "xxxxx");
+    }
 }
 
 #[cfg(test)]
@@ -224,7 +223,7 @@ mod tests {
 
     #[test]
     fn secrets_are_replaced() {
-        let text = "global: {external_labels: {a: 'yes', key: \"x: y\"}}\nscrape_configs:\n- job_name: a # why\n  basic_auth: {username: u, password: hunter2}\n  proxy_url: http://me:hunter2@proxy:80/x\n  http_headers: {X: {secrets: [hunter2], values: [v]}}\n  params:\n  static_configs:\n  - targets: ['a:1', b]\n  - {}\nrule_files: []\n";
+        let text = "global: {external_labels: {a: 'yes', key: \"x: y\"}}\nscrape_configs:\n- job_name: a # why\n  basic_auth: {username: u, password: hunter2}\n  proxy_url: http://me:hunter2/a@proxy:80/x\n  http_headers: {X: {secrets: [hunter2], values: [v]}}\n  params:\n  static_configs:\n  - targets: ['a:1', b]\n  - {}\nrule_files: []\n";
         let printed = redacted_yaml(parse(text).unwrap(), &[]);
         assert!(!printed.contains("hunter2"), "{printed}");
         expect![[r#"

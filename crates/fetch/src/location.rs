@@ -19,6 +19,10 @@ pub(crate) fn parse(url: &str) -> Result<Uri, FetchError> {
         }
     };
     match uri.scheme_str().unwrap_or_default() {
+        // The request would go to the default port.
+        "http" | "https" if config::has_invalid_port(url) => {
+            Err(FetchError::get(&url, "invalid port after host"))
+        }
         "http" | "https" => Ok(uri),
         other => Err(FetchError::get(
             &url,
@@ -62,7 +66,7 @@ pub fn without_password(url: &str) -> String {
     {
         return url.into();
     }
-    url.to_owned()
+    config::mask_password(url, "***")
 }
 
 /// Returns whether `to` may receive the secrets for `first`: it must have the same host or a subdomain of it, as in Go.
@@ -108,6 +112,17 @@ mod tests {
         assert!(same("http://a.org", "http://b.a.org"));
         assert!(!same("http://a.org", "http://ba.org"));
         assert!(!same("http://b.a.org", "http://a.org"));
+    }
+
+    #[test]
+    fn an_invalid_port_is_an_error_without_the_password() {
+        for url in ["http://u:secret@h:9x/w", "http://u:secret/x@h:9/w"] {
+            let error = runtime::Chain(&parse(url).unwrap_err()).to_string();
+            assert!(
+                error.contains("invalid port") && !error.contains("secret"),
+                "{error}"
+            );
+        }
     }
 
     #[test]
