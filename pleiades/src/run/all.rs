@@ -100,6 +100,8 @@ pub(crate) async fn run(mut args: All, matches: &ArgMatches) -> anyhow::Result<(
     }
     let (address, further_addresses) =
         (args.web_listen_address.split_first()).expect("the flag has a default");
+    // Until there is a listener, the signal would end the process.
+    let hangup = unix::signal(unix::SignalKind::hangup()).context("cannot listen for SIGHUP")?;
     info!(version = %*crate::version::NAME, address, data_dir = %args.storage_path.display(), "starting Pleiades");
     let network = Arc::new(InProcess::default());
     let components = Components::new(Arc::new(SystemClock), network, Offload::Threads);
@@ -168,7 +170,7 @@ pub(crate) async fn run(mut args: All, matches: &ArgMatches) -> anyhow::Result<(
     };
     let ruler = ruler::run(ruler, components.clone(), stop.clone());
     tasks.spawn(async { Ok(ruler.await?) });
-    tokio::spawn(reload_on_hangup(components, stop.clone()));
+    tokio::spawn(reload_on_hangup(hangup, components, stop.clone()));
 
     let mut outcome = Ok(());
     while let Some(ended) = tasks.join_next().await {
@@ -180,11 +182,11 @@ pub(crate) async fn run(mut args: All, matches: &ArgMatches) -> anyhow::Result<(
 }
 
 /// Reloads the configuration at each SIGHUP.
-async fn reload_on_hangup(components: Components, stop: CancellationToken) {
-    let Ok(mut hangup) = unix::signal(unix::SignalKind::hangup()) else {
-        warn!("cannot listen for SIGHUP");
-        return;
-    };
+async fn reload_on_hangup(
+    mut hangup: unix::Signal,
+    components: Components,
+    stop: CancellationToken,
+) {
     let discoverers = cluster::Discoverers::new([DISCOVERER.to_owned()], components.channels);
     loop {
         tokio::select! {
