@@ -102,7 +102,11 @@ impl Pool {
                     self.apply(changes).await;
                     self.scraping.metrics.targets.set(self.assigned.len() as i64);
                 }
-                Some(expired) = self.moved_until.next() => self.expire(expired.into_inner()),
+                Some(expired) = self.moved_until.next() => {
+                    let key = expired.into_inner();
+                    self.scraping.targets.remove(key);
+                    self.moved.remove(&key);
+                }
                 Some(end) = self.ends.next() => self.ends.finish(end).await,
                 Some(_) = self.tasks.join_next() => {}
             }
@@ -177,21 +181,6 @@ impl Pool {
             self.moved.insert(key, (scrape_loop, expiry));
         } else if !self.moved.contains_key(&key) {
             self.scraping.targets.remove(key);
-        }
-    }
-
-    /// Stops the loop of a moved target. A scrape that has begun is finished first, since no other ingester may have a row for its slot.
-    fn expire(&mut self, key: GroupKey) {
-        let now = self.scraping.node.now();
-        if let Some((scrape_loop, expiry)) = self.moved.get_mut(&key)
-            && let Some(state) = self.scraping.targets.moved(key)
-            && state.slots().is_scraping(now)
-            && (scrape_loop.plan).send_if_modified(|plan| plan.removed_at.replace(now).is_none())
-        {
-            *expiry = (self.moved_until).insert(key, state.target.settings.interval.to_std());
-        } else {
-            self.scraping.targets.remove(key);
-            self.moved.remove(&key);
         }
     }
 
