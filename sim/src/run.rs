@@ -59,7 +59,8 @@ pub fn run(seed: u64, scenario: Option<&Scenario>) -> Outcome {
     let subscriber = tracing_subscriber::registry().with(trace.clone());
     let faults = scenario.map_or_else(|| faults(seed), |scenario| scenario.faults.to_vec());
     let has_zones = seed % 3 == 1 || faults.iter().any(|fault| fault.kind == Kind::ZoneChange);
-    let has_ips = (faults.iter()).any(|fault| matches!(fault.kind, Kind::LateNames(_)));
+    let has_ips = (faults.iter()).any(|fault| matches!(fault.kind, Kind::LateNames(_)))
+        || scenario.is_some_and(|scenario| scenario.name == "size-limit");
     let user = User::default();
     let ended = tracing::subscriber::with_default(subscriber, || {
         let mut run = Run {

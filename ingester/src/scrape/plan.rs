@@ -19,7 +19,7 @@ pub(super) struct Plan {
     pub(super) client: Arc<Client>,
     request: Arc<Request>,
     pub(super) rules: Arc<ScrapeRules>,
-    /// If the target was removed, the time up to which the loop finishes its slots.
+    /// If the target was removed or has moved, the time up to which the loop finishes its slots.
     pub(super) removed_at: Option<Timestamp>,
 }
 

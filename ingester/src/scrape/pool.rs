@@ -4,6 +4,7 @@ use std::{
     convert::Infallible,
     panic::AssertUnwindSafe,
     sync::Arc,
+    time::Duration,
 };
 
 use futures::{FutureExt as _, StreamExt as _};
@@ -20,6 +21,9 @@ use tracing::error;
 
 use super::{ends::Ends, job::Job, plan::Plan, target::scrape_target};
 use crate::{scrape::Scraping, storage::target_change::TargetChange, targets::TargetState};
+
+/// How often the last scrape of a moved target is checked for its end, which an ingester that leaves is waiting for.
+const LAST_SCRAPE_POLL: Duration = Duration::from_millis(100);
 
 /// The scrape jobs by name.
 pub(crate) type Jobs = HashMap<String, Arc<Job>>;
@@ -102,11 +106,7 @@ impl Pool {
                     self.apply(changes).await;
                     self.scraping.metrics.targets.set(self.assigned.len() as i64);
                 }
-                Some(expired) = self.moved_until.next() => {
-                    let key = expired.into_inner();
-                    self.scraping.targets.remove(key);
-                    self.moved.remove(&key);
-                }
+                Some(expired) = self.moved_until.next() => self.expire(expired.into_inner()),
                 Some(end) = self.ends.next() => self.ends.finish(end).await,
                 Some(_) = self.tasks.join_next() => {}
             }
@@ -181,6 +181,23 @@ impl Pool {
             self.moved.insert(key, (scrape_loop, expiry));
         } else if !self.moved.contains_key(&key) {
             self.scraping.targets.remove(key);
+        }
+    }
+
+    /// Stops the loop of a moved target. A scrape that has begun is finished first, since no other ingester may have a row for its slot.
+    fn expire(&mut self, key: GroupKey) {
+        let now = self.scraping.node.now();
+        if let Some((scrape_loop, expiry)) = self.moved.get_mut(&key)
+            && let Some(state) = self.scraping.targets.moved(key)
+            && state.slots().is_scraping(now)
+        {
+            if scrape_loop.plan.borrow().removed_at.is_none() {
+                (scrape_loop.plan).send_modify(|plan| plan.removed_at = Some(now));
+            }
+            *expiry = self.moved_until.insert(key, LAST_SCRAPE_POLL);
+        } else {
+            self.scraping.targets.remove(key);
+            self.moved.remove(&key);
         }
     }
 

@@ -129,6 +129,21 @@ async fn removed_targets_get_an_end_row_and_moved_ones_do_not() {
     assert_eq!(outcomes, [Outcome::Success]);
 }
 
+#[tokio::test(start_paused = true)]
+async fn the_last_scrape_of_a_moved_target_gets_its_row_however_slow_it_is() {
+    let moved = target("a", "/metrics");
+    let harness = Harness::running(CONFIG, vec![moved.clone()]).await;
+    harness.exporter.hang("/metrics");
+    while harness.exporter.n_requests() == 0 {
+        seconds(1).await;
+    }
+    // An interval later, the second scrape has just begun.
+    harness.discoverer.unassign(&moved, Reason::Moved);
+    seconds(40).await;
+    assert_eq!(harness.exporter.n_requests(), 2);
+    assert_eq!(harness.values("up").await, [0.0, 0.0]);
+}
+
 /// Returns the samples of `m` with their times in seconds after the first; `None` is a staleness marker.
 async fn merged(harness: &Harness) -> Vec<(i64, Option<f64>)> {
     let groups = harness.select(&[Matcher::equal("__name__", "m")]).await;
