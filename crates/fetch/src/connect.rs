@@ -62,6 +62,9 @@ pub(crate) struct Connector {
 
 impl Connector {
     async fn connect(self, uri: Uri) -> Result<Stream, String> {
+        if self.proxies.is_invalid {
+            return Err("proxy_url is not a valid URL: write it like http://proxy:3128".to_owned());
+        }
         let (is_secure, proxy) = (uri.scheme_str() == Some("https"), self.proxies.of(&uri));
         let mut connection = match proxy {
             None => self.dial(&uri).await?,

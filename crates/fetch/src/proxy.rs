@@ -14,6 +14,8 @@ pub(crate) struct Proxies {
     https: Option<Uri>,
     /// The hosts that are reached directly, beside the loopback interface; `None` if not even that is.
     no_proxy: Option<String>,
+    /// Whether `proxy_url` is no URL. Nothing may connect then, since the proxy may be there to hide or to restrict the client.
+    pub(crate) is_invalid: bool,
     /// The headers of CONNECT requests.
     pub(crate) connect_headers: Vec<(String, Secret)>,
 }
@@ -49,6 +51,7 @@ impl Proxies {
         let headers =
             headers.flat_map(|(name, values)| values.iter().map(|v| (name.clone(), v.clone())));
         Self {
+            is_invalid: http.is_none() && settings.url.as_ref().is_some_and(|url| !url.is_empty()),
             http,
             https,
             no_proxy: no_proxy.map(|list| list.to_lowercase()),

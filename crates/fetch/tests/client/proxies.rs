@@ -40,6 +40,19 @@ async fn proxies_get_their_logins_and_headers() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_mistyped_proxy_is_not_bypassed() {
+    let network = Network::new();
+    network
+        .serve("a.inside:80", |connection, _| proxy(connection))
+        .await;
+    for url in ["http://proxy:99999", "http://pro xy", "http://"] {
+        let client = network.client(&format!("proxy_url: '{url}'"));
+        let answer = get(&client, "http://a.inside/m").await;
+        assert!(answer.contains("proxy_url is not a valid URL"), "{answer}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_socks_proxy_gets_its_login_and_the_name() {
     let network = Network::new();
     network
