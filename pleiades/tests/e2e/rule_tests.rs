@@ -108,6 +108,30 @@ async fn failures_are_printed_as_in_promtool() {
 }
 
 #[tokio::test]
+async fn an_empty_annotation_differs_from_none() {
+    let folder = tempfile::tempdir().unwrap();
+    let rules = "groups: [{name: g, rules: [{alert: A, expr: vector(1), annotations: {pod: '{{ $labels.pod }}'}}]}]";
+    fs::write(folder.path().join("rules.yml"), rules).unwrap();
+    let path = folder.path().join("test.yml");
+    for (annotations, code, text) in [
+        ("{pod: ''}", 0, "SUCCESS"),
+        ("{}", 1, r#"Annotations:{pod=""}"#),
+        (
+            "{pod: '', other: ''}",
+            1,
+            r#"Annotations:{other="", pod=""}"#,
+        ),
+    ] {
+        let test = format!(
+            "{{eval_time: 1m, alertname: A, exp_alerts: [{{exp_annotations: {annotations}}}]}}"
+        );
+        let file = format!("rule_files: [rules.yml]\ntests: [{{alert_rule_test: [{test}]}}]");
+        fs::write(&path, file).unwrap();
+        assert_prints(run(&path, &[]).await, code, text);
+    }
+}
+
+#[tokio::test]
 #[ignore = "needs a corpus: make conformance CORPUS=dir"]
 async fn the_unit_tests_of_promtool_have_its_outcomes() {
     let failing = [

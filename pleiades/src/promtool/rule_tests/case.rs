@@ -1,4 +1,6 @@
 //! Runs one test: loads its series, evaluates the groups step by step, and compares.
+use std::collections::BTreeMap;
+
 use cluster::Feature;
 use config::rule_tests::{AlertTest, ExpectedSample, QueryTest, Test, TestFile};
 use model::{
@@ -93,10 +95,14 @@ pub(super) fn run(
         {
             let alerts = rules()
                 .filter(|(rule, _)| rule.name == one.alertname)
-                .flat_map(|(_, state)| state.alerts.iter());
+                .flat_map(|(rule, state)| state.alerts.iter().map(move |alert| (rule, alert)));
             let firing = alerts
-                .filter(|alert| alert.state() == AlertState::Firing)
-                .map(|alert| [alert.labels.clone(), alert.annotations.clone()]);
+                .filter(|(_, alert)| alert.state() == AlertState::Firing)
+                .map(|(rule, alert)| {
+                    let templates = rule.alerting.iter().flat_map(|one| &one.annotations);
+                    let texts = templates.map(|(name, _)| (&**name, alert.annotations.value(name)));
+                    [alert.labels.clone(), with_empty_values(texts)]
+                });
             failures.extend(compare_alerts(test, one, firing.collect(), settings.diff));
         }
     }
@@ -144,10 +150,7 @@ fn load(
         delayed_name_removal: features.has(Feature::PromqlDelayedNameRemoval),
         ..QueryOptions::default()
     };
-    let (memory, mut loaded) = (
-        Memory::new(features.language(), options),
-        std::collections::BTreeMap::new(),
-    );
+    let (memory, mut loaded) = (Memory::new(features.language(), options), BTreeMap::new());
     let interval = Some(test.interval)
         .filter(|own| *own != Millis::ZERO)
         .unwrap_or(file.evaluation_interval);
@@ -185,6 +188,12 @@ fn value_of(written: SeriesValue) -> Option<Value> {
     }
 }
 
+/// Returns annotations for a comparison in which, as in promtool, an empty one differs from none.
+fn with_empty_values<'a>(annotations: impl Iterator<Item = (&'a str, &'a str)>) -> Labels {
+    let sorted = BTreeMap::from_iter(annotations);
+    Labels::from_sorted(sorted.iter().map(|(name, text)| (*name, *text)))
+}
+
 fn compare_alerts(
     test: &Test,
     wanted: &AlertTest,
@@ -194,7 +203,11 @@ fn compare_alerts(
     let mut expected = Vec::from_iter(wanted.exp_alerts.iter().map(|one| {
         [
             Labels::from_pairs(&one.exp_labels).with(ALERT_NAME, &wanted.alertname),
-            Labels::from_pairs(&one.exp_annotations),
+            with_empty_values(
+                one.exp_annotations
+                    .iter()
+                    .map(|(name, text)| (&**name, &**text)),
+            ),
         ]
     }));
     expected.sort();

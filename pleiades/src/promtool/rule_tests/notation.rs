@@ -37,7 +37,7 @@ pub(super) fn differences(expected: &[Alert], got: &[Alert]) -> String {
             ) {
                 let [a, b] = sides.map(|labels| quote(labels.value(name)));
                 lines.extend(
-                    (a != b)
+                    (sides[0].get(name) != sides[1].get(name))
                         .then(|| format!("{MARGIN}{index}: {title}: {}: {a} => {b}", quote(name))),
                 );
             }
