@@ -54,7 +54,7 @@ function Sentence({ state, archive }: { state: ClusterState; archive: ArchiveSta
   const alone = healthy.reduce((n, { aloneShards }) => n + aloneShards, 0);
   const more = [
     unhealthy.length > 0 ? `${list(unhealthy)} ${unhealthy.length === 1 ? "is" : "are"} unhealthy.` : "",
-    importing.length > 0 ? `${list(importing)} ${importing.length === 1 ? "has" : "have"} samples to import.` : "",
+    importing.length > 0 ? `${list(importing)} ${importing.length === 1 ? "has" : "have"} samples to copy from other ingesters.` : "",
   ].join(" ").trim();
   if (healthy.length === 0) return <Answer more={more}>No ingester stores data.</Answer>;
   if (unavailableShards > 0) return <Answer more={more}>{percent(unavailableShards / N_SHARDS)} of all shards have no copy that answers.</Answer>;

@@ -1,4 +1,4 @@
-// How many shards lack samples, which falls while ingesters import them.
+// How many shards lack samples, which falls while ingesters copy them.
 import { useRef } from "preact/hooks";
 import { Chart } from "../../chart/Chart";
 import { linesOf, Palette, statisticsOf } from "../../chart/lines";
@@ -41,7 +41,7 @@ export function Repair({ members }: { members: Member[] }) {
         {leaving.map(({ id }) => (
           <li key={id}>{id} leaves when others have its samples.</li>
         ))}
-        {importing.length + leaving.length === 0 && <li class="second">No ingester has samples to import.</li>}
+        {importing.length + leaving.length === 0 && <li class="second">No ingester lacks samples.</li>}
       </ul>
     </Panel>
   );

@@ -13,6 +13,9 @@ import { Panel } from "../../parts/basics";
 
 const SERIES = `sum(${SCRAPED})`;
 
+/** The rate over five minutes would be too low in the first five. */
+const SAMPLES = "sum(rate(pleiades_ingester_samples_total[5m])) and sum(pleiades_ingester_samples_total offset 5m) or sum(irate(pleiades_ingester_samples_total[5m]))";
+
 /** Histograms are classic or native, as the configuration says. */
 const LATENCY = ["sum by (le) (rate(pleiades_querier_query_duration_seconds_bucket[5m]))", "sum(rate(pleiades_querier_query_duration_seconds[5m]))"]
   .map((rates) => `histogram_quantile(0.99, ${rates})`)
@@ -28,7 +31,7 @@ export function Facts() {
       one("sum(up)"),
       one(SERIES),
       one(SERIES, time - DAY),
-      one("sum(rate(pleiades_ingester_samples_total[5m]))"),
+      one(SAMPLES),
       one(LATENCY),
     ]);
     return { state, targets, up, series, before, rate, latency };

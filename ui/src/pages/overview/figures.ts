@@ -29,15 +29,20 @@ export interface Table {
 
 const N_POINTS = 96;
 const HOUR = 3600;
+/** The window of the rates in the columns, in seconds. */
+const WINDOW = 300;
+
+const instantRates = (query: string): string => query.replaceAll("rate(", "irate(");
 
 export async function loadGroups(by: string, metrics: ReadonlySet<string>, time: number, signal: AbortSignal): Promise<Table> {
   const { columns, machines } = columnsOf(by, metrics);
   const lined = columns.find(({ column }) => column.hasLine);
   const column = (query: string, at = time) => numbersBy(by, query, at, signal);
   const day = { start: time - DAY, end: time };
-  const [up, all, jobs, machineRows, today, yesterday, before, ...values] = await Promise.all([
+  const [up, all, older, jobs, machineRows, today, yesterday, before, ...usual] = await Promise.all([
     column(`sum by (${by}) (up)`),
     column(`count by (${by}) (up)`),
+    column(`count by (${by}) (up)`, time - WINDOW),
     // A job that pushes may have none of the table's metrics.
     by === "job" ? get<string[]>("label/job/values", { start: time - 600, end: time }, signal) : undefined,
     machines ? column(machines) : undefined,
@@ -46,6 +51,14 @@ export async function loadGroups(by: string, metrics: ReadonlySet<string>, time:
     Promise.all(columns.map(({ query, column: { isCompared } }) => (isCompared ? column(query, time - DAY) : undefined))),
     ...columns.map(({ query }) => column(query)),
   ]);
+  // rate() spreads the increase of a young row over the whole window, so such a row shows the rate between its last two scrapes.
+  const young = [...all.keys()].filter((name) => !older.has(name));
+  const values = await Promise.all(
+    columns.map(async ({ query }, i) => {
+      const last = young.length > 0 && query.includes("rate(") ? await column(instantRates(query)) : [];
+      return new Map([...(usual[i] ?? []), ...[...last].filter(([name]) => young.includes(name))]);
+    }),
+  );
   // The first hours of a cluster would be a dot in a line of a whole day.
   const isYoung = lined && !yesterday?.size;
   const recent = isYoung ? await youngLines(lined.query, by, time, signal) : today;
@@ -77,7 +90,7 @@ async function linesOf(query: string, by: string, day: Range, signal: AbortSigna
 
 /** Returns the lines of the last hour, or of the last minutes if there is no more. */
 async function youngLines(query: string, by: string, time: number, signal: AbortSignal): Promise<Lines> {
-  const minutes = await linesOf(query, by, { start: time - HOUR / 6, end: time }, signal);
+  const minutes = await linesOf(instantRates(query), by, { start: time - HOUR / 6, end: time }, signal);
   const isNew = [...minutes.values()].every(([first]) => first === null);
   return cropped(isNew ? minutes : await linesOf(query, by, { start: time - HOUR, end: time }, signal));
 }
