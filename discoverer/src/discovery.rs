@@ -11,6 +11,7 @@ mod api_client;
 mod consul;
 mod dns;
 mod docker;
+mod failures;
 mod file;
 mod http;
 pub(crate) mod kube;
@@ -37,6 +38,7 @@ pub(crate) use self::metrics::Metrics;
 pub use self::once::once;
 pub(crate) use self::publisher::Publisher;
 use self::{
+    failures::{Failure, Failures},
     provider::Providers,
     resolve::{Resolver, alertmanagers},
 };

@@ -260,6 +260,14 @@ impl cluster_server::Cluster for Service {
         Ok(Response::new(offload.run(search).await))
     }
 
+    async fn discovery_failures(
+        &self,
+        _: Request<v1::DiscoveryFailuresRequest>,
+    ) -> Reply<v1::DiscoveryFailuresResponse> {
+        self.check_leader()?;
+        Ok(Response::new(self.metrics.discovery.failures.list()))
+    }
+
     async fn discovered_targets(
         &self,
         _: Request<v1::DiscoveredTargetsRequest>,

@@ -6,6 +6,7 @@
 )]
 mod archive;
 mod cluster;
+mod discovery;
 mod history;
 mod queries;
 mod senders;
@@ -18,7 +19,9 @@ use model::{Labels, Timestamp};
 use schemars::JsonSchema;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
-pub use self::{archive::*, cluster::*, history::*, queries::*, senders::*, teams::*, usage::*};
+pub use self::{
+    archive::*, cluster::*, discovery::*, history::*, queries::*, senders::*, teams::*, usage::*,
+};
 
 // A whole number is written without a fraction, since clients may read it as an integer.
 #[derive(Clone, Copy, Debug, Deserialize, JsonSchema)]

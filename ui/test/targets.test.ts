@@ -1,7 +1,7 @@
 // Why a target is missing, in words.
 import { deepEqual, equal } from "node:assert/strict";
 import test from "node:test";
-import { doubtOf, emptyJobsOf } from "../src/core/discovery";
+import { doubtOf, emptyJobsOf, failureText } from "../src/core/discovery";
 import { allScrapedText, causeOf } from "../src/core/targets";
 import type { Trace } from "../src/pages/targets/trace";
 import { trailOf } from "../src/pages/targets/trail";
@@ -22,11 +22,12 @@ test("the trail of a target ends where it is stuck", () => {
 
 test("a failing discovery is named, and the name is not blamed", () => {
   const emptyJobs = emptyJobsOf(["a", "files"], [{ scrapePool: "a" }]);
-  const why = (failing: string[]) => trailOf("api-1", NOTHING, [], doubtOf({ emptyJobs, failing })).steps[0]?.text;
+  const why = (failure: string) => trailOf("api-1", NOTHING, [], doubtOf(emptyJobs, failure)).steps[0]?.text;
   const start = "Searched the targets of two jobs. One job has no targets: files.";
-  equal(why([]), `${start} If discovery fails, the error is in the log of the discoverers, or of pleiades all.`);
-  equal(why(["file"]), `${start} Discovery by file_sd_configs has failed in the last 15 minutes. The error is in the log of the discoverers, or of pleiades all.`);
-  equal(doubtOf({ emptyJobs: [], failing: [] }), "");
+  const failures = [{ mechanism: "file", error: "a.json: line 1" }];
+  equal(why(""), start);
+  equal(why(failureText({ failures, nFailures: 3 })), `${start} Discovery by file_sd_configs fails: a.json: line 1. The log has two more errors.`);
+  equal(doubtOf([], failureText({ failures: [], nFailures: 0 })), "");
 });
 
 test("the monitor that comes closest is named with what differs", () => {

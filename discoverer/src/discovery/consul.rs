@@ -25,7 +25,7 @@ use tokio_util::task::AbortOnDropHandle;
 use tracing::error;
 
 use self::{endpoint::Endpoint, watch::Agent};
-use super::Publisher;
+use super::{Failure, Publisher};
 
 /// Time before the next query after a failure.
 const RETRY: Duration = Duration::from_secs(15);
@@ -37,10 +37,12 @@ pub(crate) async fn run(discovery: ConsulDiscovery, components: Components, publ
     let endpoint = loop {
         let section = discovery.clone();
         let read = move || Endpoint::of(&section, |name| std::env::var(name).unwrap_or_default());
-        match components.offload.run(read).await {
+        let failed = match components.offload.run(read).await {
             Ok(endpoint) => break endpoint,
-            Err(failed) => error!(error = %Chain(&failed), "creating the consul client failed"),
-        }
+            Err(failed) => Chain(&failed).to_string(),
+        };
+        error!(error = %failed, "creating the consul client failed");
+        let _failure = publisher.failure("consul", failed);
         publisher.metrics().refresh_failed("consul");
         publisher.report_unavailable();
         sleep(RETRY).await;
@@ -64,6 +66,7 @@ pub(crate) async fn run(discovery: ConsulDiscovery, components: Components, publ
     let mut services = Services {
         shared: Arc::clone(&shared),
         running: BTreeMap::new(),
+        excess: None,
     };
     tokio::select! {
         () = publish_changes => {}
@@ -86,11 +89,13 @@ async fn datacenter(agent: &Agent) -> String {
     if !agent.discovery.datacenter.is_empty() {
         return agent.discovery.datacenter.clone();
     }
+    let mut _failure;
     loop {
         match agent.get::<Own>("agent/self", &[], None).await {
             Ok((own, _)) => return own.config.datacenter,
             Err(failed) => {
                 error!(error = %Chain(&failed), "Error retrieving datacenter name");
+                _failure = agent.failure(Chain(&failed));
                 sleep(RETRY).await;
             }
         }
@@ -131,6 +136,8 @@ impl Shared {
 struct Services {
     shared: Arc<Shared>,
     running: BTreeMap<String, AbortOnDropHandle<()>>,
+    /// Set while the catalog has more services than are watched.
+    excess: Option<Failure>,
 }
 
 impl Services {
@@ -144,6 +151,7 @@ impl Services {
         }
         let mut index = 0;
         let mut timer = query_timer(discovery).await;
+        let mut _failure;
         loop {
             let filter = [("filter", discovery.filter.as_str())];
             let response = (shared.agent).get::<BTreeMap<String, Vec<String>>>(
@@ -151,7 +159,9 @@ impl Services {
                 &filter,
                 Some(index),
             );
-            match response.await {
+            let response = response.await;
+            _failure = (response.as_ref().err()).map(|failed| shared.agent.failure(Chain(failed)));
+            match response {
                 Ok((services, next)) => {
                     // The index stays the same if the query timed out without a change.
                     if next != index {
@@ -181,8 +191,12 @@ impl Services {
                 n_services,
                 limit, "too many consul services, select fewer by name or tag"
             );
+            let error =
+                format!("{n_services} services are more than {limit}: select fewer by name or tag");
+            self.excess = Some(self.shared.agent.failure(error));
             return;
         }
+        self.excess = None;
         self.running.retain(|name, _| names.contains(name));
         for name in &names {
             self.running.entry(name.clone()).or_insert_with(|| {

@@ -29,6 +29,7 @@ pub(crate) async fn run(discovery: DnsDiscovery, offload: Offload, publisher: Pu
     let mut timer = interval(pause.max(Duration::from_millis(1)));
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut names = ResolvedNames::default();
+    let mut _failures;
     loop {
         timer.tick().await;
         // Read each time, since the file may change during the life of the process.
@@ -37,14 +38,17 @@ pub(crate) async fn run(discovery: DnsDiscovery, offload: Offload, publisher: Pu
             Err(failed) => {
                 publisher.metrics().refresh_failed("dns");
                 error!(error = %Chain(&failed), "could not load resolv.conf");
+                let error = format!("could not load resolv.conf: {}", Chain(&failed));
+                _failures = vec![publisher.failure("dns", error)];
                 continue;
             }
         };
         let began = Instant::now();
-        let n_failed = names.refresh(&discovery, &config, &options).await;
+        let errors = names.refresh(&discovery, &config, &options).await;
+        _failures = Vec::from_iter(errors.iter().map(|error| publisher.failure("dns", error)));
         publisher
             .metrics()
-            .refreshed("dns", began.elapsed(), n_failed > 0);
+            .refreshed("dns", began.elapsed(), !errors.is_empty());
         if let Some(groups) = names.groups() {
             publisher.publish(groups);
         }
@@ -56,14 +60,14 @@ pub(crate) async fn run(discovery: DnsDiscovery, offload: Offload, publisher: Pu
 struct ResolvedNames(BTreeMap<String, TargetGroup>);
 
 impl ResolvedNames {
-    /// Queries all names. Returns the number of failures.
+    /// Queries all names. Returns the errors.
     async fn refresh(
         &mut self,
         discovery: &DnsDiscovery,
         config: &ResolverConfig,
         options: &ResolverOpts,
-    ) -> usize {
-        let mut n_failed = 0;
+    ) -> Vec<String> {
+        let mut errors = Vec::new();
         let kind = record_type(discovery.record);
         let lookups = discovery.names.iter().map(async |name| {
             let answer = lookup(config, options, name, kind).await;
@@ -77,11 +81,11 @@ impl ResolvedNames {
                 }
                 Err(failed) => {
                     error!(name, error = %Chain(&failed), "Error refreshing DNS targets");
-                    n_failed += 1;
+                    errors.push(Chain(&failed).to_string());
                 }
             }
         }
-        n_failed
+        errors
     }
 
     /// Returns the groups of all resolved names. `None` if no name has been resolved, since all servers may be down.

@@ -14,7 +14,7 @@ use runtime::{Chain, Offload};
 use tokio::time::Instant;
 use tracing::error;
 
-use super::{Metrics, Publisher};
+use super::{Failure, Metrics, Publisher};
 
 /// The label with the path of the file.
 const FILE_PATH: &str = "__meta_filepath";
@@ -48,6 +48,7 @@ struct Files(BTreeMap<String, CachedFile>);
 struct CachedFile {
     stamp: Option<Stamp>,
     groups: Vec<TargetGroup>,
+    _failure: Option<Failure>,
 }
 
 /// Shows whether a file has changed. Reproducible builds give all files one modification time, so the inode counts, too.
@@ -69,12 +70,19 @@ impl Files {
             let cached = match self.0.remove(path) {
                 Some(cached) if cached.stamp == stamp && stamp.is_some() => cached,
                 before => {
+                    let mut failure = None;
                     let groups = groups(path).unwrap_or_else(|failed| {
                         error!(%path, error = %Chain(&failed), "reading target file failed");
                         metrics.file_failed();
+                        let error = format!("{path}: {}", Chain(&failed));
+                        failure = Some(metrics.failures.add("file", error));
                         before.map(|cached| cached.groups).unwrap_or_default()
                     });
-                    CachedFile { stamp, groups }
+                    CachedFile {
+                        stamp,
+                        groups,
+                        _failure: failure,
+                    }
                 }
             };
             now.insert(path.clone(), cached);
@@ -134,11 +142,18 @@ mod tests {
         assert_eq!(first.labels.value(FILE_PATH), paths[0]);
 
         fs::write(&paths[0], "- targets: [yaml:1]").unwrap();
-        let files = files.read(&paths, &Metrics::default());
+        let metrics = Metrics::default();
+        let files = files.read(&paths, &metrics).read(&paths, &metrics);
         assert_eq!(addresses(&files), ["a:1", "b:1", "b:2"]);
+        assert!(
+            metrics.failures.list().failures[0]
+                .error
+                .starts_with(&paths[0])
+        );
 
         fs::write(&paths[0], "[]").unwrap();
-        let files = files.read(&paths[..1], &Metrics::default());
+        let files = files.read(&paths[..1], &metrics);
+        assert_eq!(metrics.failures.list().n_failures, 0);
         assert_eq!(addresses(&files), Vec::<String>::new());
     }
 

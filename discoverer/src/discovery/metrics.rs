@@ -2,7 +2,10 @@
 //!
 //! Source: `discovery/metrics*.go` and `scrape/metrics.go` in Prometheus. Summaries of Prometheus are histograms here;
 //! their sums and counts have the same names.
-use std::{sync::atomic::AtomicU64, time::Duration};
+use std::{
+    sync::{Arc, atomic::AtomicU64},
+    time::Duration,
+};
 
 use config::{Config, ScrapeJob};
 use model::Timestamp;
@@ -13,7 +16,7 @@ use prometheus_client::{
 };
 use runtime::Register as _;
 
-use super::Groups;
+use super::{Failures, Groups};
 
 /// Upper bounds of the buckets, in seconds.
 const SECONDS: [f64; 4] = [0.01, 0.1, 1.0, 10.0];
@@ -56,6 +59,8 @@ fn seconds() -> Histogram {
 /// Metrics of discovery in one process.
 #[derive(Clone, Debug)]
 pub(crate) struct Metrics {
+    /// The errors behind the counters of failures, for the web UI.
+    pub(crate) failures: Arc<Failures>,
     discovered: Family<Section, Gauge>,
     updated: Family<Section, Gauge<f64, AtomicU64>>,
     received: Family<Purpose, Counter>,
@@ -85,6 +90,7 @@ impl Metrics {
     /// Creates and registers the metrics.
     pub(crate) fn new(r: &mut Registry) -> Self {
         let metrics = Self {
+            failures: Arc::default(),
             discovered: r.add(
                 "prometheus_sd_discovered_targets",
                 "Targets that discovery has found, before relabeling",

@@ -6,6 +6,8 @@ use std::sync::{
 
 use config::{Config, Discovery};
 use futures::FutureExt as _;
+use model::quote::quote;
+use parking_lot::Mutex;
 use runtime::Components;
 use tokio::sync::{Notify, watch};
 use tokio_util::task::AbortOnDropHandle;
@@ -26,6 +28,8 @@ struct Provider {
     discovery: Discovery,
     groups: watch::Receiver<Groups>,
     unavailable: Arc<AtomicBool>,
+    /// See [`Publisher::user`].
+    user: Arc<Mutex<String>>,
     /// `None` for groups that never change.
     _task: Option<AbortOnDropHandle<()>>,
 }
@@ -49,18 +53,23 @@ impl Providers {
         let alertmanagers = config.alerting.alertmanagers.iter();
         let sections = Vec::from_iter(jobs.chain(alertmanagers.flat_map(|a| &a.discovery)));
         self.running.retain(|p| sections.contains(&&p.discovery));
+        for provider in &self.running {
+            *provider.user.lock() = user_of(&provider.discovery, config);
+        }
         for discovery in sections {
             if !self.running.iter().any(|p| p.discovery == *discovery) {
-                let started = self.start(discovery);
+                let started = self.start(discovery, user_of(discovery, config));
                 self.running.push(started);
             }
         }
     }
 
-    fn start(&self, discovery: &Discovery) -> Provider {
+    fn start(&self, discovery: &Discovery, name: String) -> Provider {
         let (publisher, groups) =
             Publisher::new(Arc::clone(&self.changed), Arc::clone(&self.metrics));
         let unavailable = Arc::clone(&publisher.unavailable);
+        let user = Arc::clone(&publisher.user);
+        *user.lock() = name;
         let (components, offload) = (self.components.clone(), self.components.offload);
         let watches = Arc::clone(&self.kubernetes_watches);
         let task = match discovery.clone() {
@@ -86,6 +95,7 @@ impl Providers {
             discovery: discovery.clone(),
             groups,
             unavailable,
+            user,
             _task: task.map(tokio::spawn).map(AbortOnDropHandle::new),
         }
     }
@@ -123,6 +133,15 @@ impl Providers {
     }
 }
 
+/// Names the first job with the section `discovery`. A section of no job finds Alertmanagers.
+fn user_of(discovery: &Discovery, config: &Config) -> String {
+    let job = (config.jobs.iter()).find(|job| job.discovery.contains(discovery));
+    job.map_or_else(
+        || "alerting".to_owned(),
+        |job| format!("job {}", quote(&job.name)),
+    )
+}
+
 #[cfg(test)]
 mod tests {
     use config::{Bundle, ParseContext};
@@ -147,6 +166,8 @@ mod tests {
         assert_eq!(providers.alertmanager_groups(&config), [[None]]);
         changed.notified().await;
         assert_eq!(providers.job_groups(&config), [[None]]);
+        let failures = providers.metrics.failures.list().failures;
+        assert!(failures[0].error.starts_with("job \"j\": "), "{failures:?}");
         assert_eq!(
             providers.alertmanager_groups(&config),
             [[Some(Arc::default())]]

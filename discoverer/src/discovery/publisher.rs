@@ -1,13 +1,17 @@
 //! The sending side of a provider.
-use std::sync::{
-    Arc,
-    atomic::{AtomicBool, Ordering},
+use std::{
+    fmt::Display,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
 };
 
 use config::TargetGroup;
+use parking_lot::Mutex;
 use tokio::sync::{Notify, watch};
 
-use super::{Groups, Metrics};
+use super::{Failure, Groups, Metrics};
 
 /// Publishes the target groups of a provider.
 #[derive(Clone)]
@@ -15,6 +19,8 @@ pub(crate) struct Publisher {
     sender: watch::Sender<Groups>,
     /// Whether the provider cannot work until a user fixes its configuration.
     pub(super) unavailable: Arc<AtomicBool>,
+    /// Names what uses the provider, such as `job "node"`.
+    pub(super) user: Arc<Mutex<String>>,
     changed: Arc<Notify>,
     metrics: Arc<Metrics>,
 }
@@ -30,6 +36,7 @@ impl Publisher {
         let publisher = Self {
             sender,
             unavailable,
+            user: Arc::default(),
             changed,
             metrics,
         };
@@ -39,6 +46,12 @@ impl Publisher {
     /// Returns the metrics of discovery.
     pub(crate) fn metrics(&self) -> &Arc<Metrics> {
         &self.metrics
+    }
+
+    /// Lists a failure of the provider, which is one of `mechanism`.
+    pub(super) fn failure(&self, mechanism: &str, error: impl Display) -> Failure {
+        let error = format!("{}: {error}", self.user.lock());
+        self.metrics.failures.add(mechanism, error)
     }
 
     /// Reports that the provider cannot work until a user fixes its configuration. Groups that are published later

@@ -35,6 +35,7 @@ pub(crate) async fn run<F: Future<Output = Result<Vec<TargetGroup>, RefreshError
 ) {
     let mut timer = interval(pause.max(Duration::from_millis(1)));
     timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
+    let mut _failure;
     loop {
         timer.tick().await;
         let began = Instant::now();
@@ -43,6 +44,7 @@ pub(crate) async fn run<F: Future<Output = Result<Vec<TargetGroup>, RefreshError
         publisher
             .metrics()
             .refreshed(mechanism, began.elapsed(), failed);
+        _failure = (found.as_ref().err()).map(|failed| publisher.failure(mechanism, Chain(failed)));
         match found {
             Ok(groups) => publisher.publish(groups),
             Err(failed) => {

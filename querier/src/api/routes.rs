@@ -178,6 +178,7 @@ pub(super) fn all() -> Vec<Route> {
             .takes("by limit"),
         route(Status, GET, "/api/v1/status/cluster", cluster::cluster, "Describes the members and their shards.").answers::<answers::Cluster>(),
         route(Status, GET, "/api/v1/status/config", status::config, "Returns the configuration without secrets."),
+        route(Status, GET, "/api/v1/status/discovery", targets::failures, "Lists the current errors of service discovery.").answers::<answers::Discovery>(),
         route(Status, GET, "/api/v1/status/flags", status::flags, "Returns the flags of the querier."),
         route(Status, GET, "/api/v1/status/remote_write", storage::remote_write, "Shows how far each queue of remote write is behind."),
         route(Status, GET, "/api/v1/status/runtimeinfo", status::runtime_info, "Describes the process."),

@@ -5,12 +5,17 @@ use std::{
 };
 
 use axum::extract::State;
-use cluster::IngesterClient;
+use cluster::{DiscovererClient, IngesterClient};
 use model::{GroupKey, Labels, NodeId, Target, TimeRange, Timestamp, format_duration};
 use proto::v1;
 
 use super::{Answered, Api, ApiError, Params, Reply};
-use crate::{json::Fields, read::Purpose, times::rfc3339};
+use crate::{
+    answers::{Discovery, DiscoveryFailure},
+    json::Fields,
+    read::Purpose,
+    times::rfc3339,
+};
 
 /// The discovered targets.
 #[derive(Debug, Default)]
@@ -153,6 +158,29 @@ pub(super) async fn pools(State(api): State<Arc<Api>>) -> Answered {
     }
     Ok(Reply::object(|fields| {
         fields.key("scrapePools").strings(jobs)
+    }))
+}
+
+/// `/api/v1/status/discovery`
+pub(super) async fn failures(State(api): State<Arc<Api>>) -> Answered {
+    let ask = |mut leader: DiscovererClient| async move {
+        let request = v1::DiscoveryFailuresRequest {};
+        leader.discovery_failures(request).await
+    };
+    let answer = api.discoverers.on_leader(ask).await.map_err(|status| {
+        ApiError::unavailable(match status.code() {
+            tonic::Code::Unimplemented => "the leading discoverer runs an older release".to_owned(),
+            _ => status.message().to_owned(),
+        })
+    })?;
+    let answer = answer.into_inner();
+    let failures = answer.failures.into_iter().map(|one| DiscoveryFailure {
+        mechanism: one.mechanism,
+        error: one.error,
+    });
+    Ok(Reply::typed(&Discovery {
+        failures: failures.collect(),
+        n_failures: answer.n_failures,
     }))
 }
 

@@ -30,9 +30,9 @@ const CLAIMS = {
     [queryPath("up"), ".empty b", "There is no metric up."],
     SERIES,
   ],
-  unseenFailure: [
-    ["/", NOTES, /^Discovery One job has no targets: files\. If discovery fails/],
-    ["/", "h1", "Pleiades runs, and scrapes nothing yet."],
+  onlyFailure: [
+    ["/", NOTES, /^Discovery Discovery by file_sd_configs fails: \S*broken\.json: .*line 1/],
+    ["/", "h1", "Targets may be missing."],
     ["/targets", "h1", /^Pleiades has no targets\. One job has no targets: files\./],
   ],
   pushed: [
@@ -54,6 +54,8 @@ const CLAIMS = {
     ["/targets", "h1", "The only target is scraped."],
     ["/cluster", "h1", /^Every shard is there\. One process keeps one copy/],
   ],
+  // The counter rises by ten a second. Over five minutes, its rate would be below two.
+  newJob: [["/", ".groups tbody tr:has-text('busy') td:nth-child(3)", /^(9|10|11)(\.\d+)?$/]],
   failingAlertmanager: [
     ["/", "h1", "Alerts may not reach you."],
     ["/", NOTES, /^Alertmanager Alerts may not arrive/],
@@ -64,11 +66,11 @@ const CLAIMS = {
   ],
   failingDiscovery: [
     ["/", "h1", "Targets may be missing."],
-    ["/", NOTES, /Discovery by file_sd_configs has failed/],
+    ["/", NOTES, /Discovery by file_sd_configs fails: \S*broken\.json/],
     ["/", ".panel:has(.facts) header", "Pleiades one process"],
     ["/targets?missing=api", "h1", "The only target is scraped. One job has no targets."],
     ["/targets?missing=api", ".jobs .segments", ({ nJobs }) => `All jobs ${nJobs} Failing 0 Dropped`],
-    ["/targets?missing=api", ".trail .stop", /no targets: files\. Discovery by file_sd_configs has failed/],
+    ["/targets?missing=api", ".trail .stop", /no targets: files\. Discovery by file_sd_configs fails: \S*broken\.json/],
     ["/status", "tr:has(td.soon)", "files 0 none"],
   ],
   zeros: [
@@ -173,7 +175,7 @@ const situation = (claims, arrange) => async (session) => {
 const PROCESSES = [
   {
     "no data": situation(CLAIMS.noData),
-    "a failing discovery without a job for Pleiades": situation(CLAIMS.unseenFailure, (cluster) => configure(cluster, { jobs: [BROKEN_JOB] })),
+    "a failing discovery without a job for Pleiades": situation(CLAIMS.onlyFailure, (cluster) => configure(cluster, { jobs: [BROKEN_JOB] })),
     "pushed data": situation(CLAIMS.pushed, async (cluster) => {
       await configure(cluster, {});
       await push(cluster, "batch", "rows", [1, 100]);
@@ -187,6 +189,10 @@ const PROCESSES = [
       await configure(cluster, { jobs: [{ ...silent, scrape_interval: "1d", scrape_timeout: "1h" }] });
     }),
     "one process that scrapes itself": situation(CLAIMS.oneProcess, (cluster) => configure(cluster, { jobs: [ownJob(cluster)], rules: [{ record: "one", expr: "1" }] })),
+    "a job that is younger than the window of its rates": situation(CLAIMS.newJob, async (cluster) => {
+      const busy = await serve((_, response) => response.setHeader("Content-Type", "text/plain; version=0.0.4").end(`http_requests_total ${Date.now() / 100}\n`));
+      await configure(cluster, { jobs: [ownJob(cluster), jobOf("busy", busy)] });
+    }),
     "a failing Alertmanager": situation(CLAIMS.failingAlertmanager, async (cluster) => {
       const { static_configs } = jobOf("", await serveErrors());
       await configure(cluster, { jobs: [ownJob(cluster)], alerting: { alertmanagers: [{ static_configs }] } });

@@ -63,6 +63,7 @@ pub(super) async fn watch(shared: Arc<Shared>, name: String) {
     let mut timer = query_timer(discovery).await;
     // Counts the published group.
     let mut _memory = None;
+    let mut _failure;
     loop {
         let response = (shared.agent).get::<Vec<Instance>>(&path, &params, Some(index));
         let admitted = response.await.and_then(|(instances, next)| {
@@ -70,6 +71,7 @@ pub(super) async fn watch(shared: Arc<Shared>, name: String) {
             let memory = shared.agent.client.admit(slice::from_ref(&group))?;
             Ok((group, memory, next))
         });
+        _failure = (admitted.as_ref().err()).map(|failed| shared.agent.failure(Chain(failed)));
         match admitted {
             Ok((group, memory, next)) => {
                 if next != index {

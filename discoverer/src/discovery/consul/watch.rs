@@ -8,7 +8,7 @@ use serde::de::DeserializeOwned;
 
 use super::endpoint::Endpoint;
 use crate::discovery::{
-    Publisher,
+    Failure, Publisher,
     api_client::{self, ApiClient, ApiError},
 };
 
@@ -68,6 +68,11 @@ impl Agent {
         };
         let count = |_: &ApiError| self.publisher.metrics().refresh_failed("consul");
         response.await.inspect_err(count)
+    }
+
+    /// Lists a failure of this section.
+    pub(super) fn failure(&self, error: impl std::fmt::Display) -> Failure {
+        self.publisher.failure("consul", error)
     }
 
     fn url(&self, path: &str, params: &[(&str, &str)], after: Option<u64>) -> String {

@@ -59,7 +59,7 @@ pub(super) fn failed<E: Into<BoxError>>(
 pub(crate) async fn connect(
     discovery: &KubernetesDiscovery,
     components: &Components,
-    failed: impl Fn(),
+    mut failed: impl FnMut(&str),
 ) -> (Client, String) {
     let mut reported = String::new();
     loop {
@@ -71,7 +71,7 @@ pub(crate) async fn connect(
             error!(error = %reason, "creating the kubernetes client failed");
             reported = reason;
         }
-        failed();
+        failed(&reported);
         tokio::time::sleep(RETRY).await;
     }
 }

@@ -65,7 +65,7 @@ struct Table<T> {
 impl Cluster {
     /// Connects to the API server of `discovery`.
     pub(crate) async fn connect(discovery: &KubernetesDiscovery, components: &Components) -> Self {
-        let (client, _) = client::connect(discovery, components, || {}).await;
+        let (client, _) = client::connect(discovery, components, |_| {}).await;
         let kinds = Kind::ALL.into_iter();
         let kinds = kinds.map(|kind| (kind, Table::default())).collect();
         let tables = Tables {

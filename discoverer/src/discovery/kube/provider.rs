@@ -34,7 +34,13 @@ pub(crate) async fn run(
     registry: Arc<WatchRegistry>,
     publisher: Publisher,
 ) {
-    let (client, own) = connect(&discovery, &components, || publisher.report_unavailable()).await;
+    let mut failure = None;
+    let failed = |error: &str| {
+        failure = Some(publisher.failure("kubernetes", error));
+        publisher.report_unavailable();
+    };
+    let (client, own) = connect(&discovery, &components, failed).await;
+    drop(failure);
     let names = discovery.namespaces.names.iter().cloned();
     let namespaces = names.chain(discovery.namespaces.own.then_some(own));
     let (role, attach) = (discovery.role, discovery.attach);

@@ -10,6 +10,7 @@ use std::{
     any::Any,
     pin::pin,
     sync::{Arc, Weak},
+    time::Duration,
 };
 
 use config::{HttpClient, KubernetesDiscovery};
@@ -28,7 +29,7 @@ use super::{
     lean::Pod,
     objects::{Objects, StoredObject, Table, key},
     progress::SyncState,
-    watch::{FailureLog, events, is_expired, refusal_code},
+    watch::{FailureLog, events, is_expired, is_success, reason, refusal_code},
 };
 use crate::discovery::Metrics;
 
@@ -191,6 +192,10 @@ impl<K> WatchedTable<K> {
     }
 }
 
+/// A watch that resumes has no event for that, so it counts as working after this time without an error. The longest backoff and a
+/// request that times out take less.
+const RECOVERY_TIME: Duration = Duration::from_secs(200);
+
 /// Runs one watch forever. After an error it keeps its objects and retries with backoff.
 async fn run<K: StoredObject>(
     api: Api<K>,
@@ -202,8 +207,20 @@ async fn run<K: StoredObject>(
     let kind = K::kind(&());
     let mut events = pin!(events(api, config));
     let (mut listed, mut failures) = (Table::new(), FailureLog::default());
-    while let Some(event) = events.next().await {
+    let mut failure = None;
+    loop {
+        let next = if failure.is_some() {
+            tokio::time::timeout(RECOVERY_TIME, events.next()).await
+        } else {
+            Ok(events.next().await)
+        };
+        let Ok(next) = next else {
+            failure = None;
+            continue;
+        };
+        let Some(event) = next else { return };
         failures.observe(&event);
+        failure.take_if(|_| is_success(&event));
         match event {
             Ok(Event::Init) => listed.clear(),
             Ok(Event::InitApply(object)) => {
@@ -235,8 +252,12 @@ async fn run<K: StoredObject>(
                 let namespace = namespace.as_deref().unwrap_or("all");
                 if is_expired(&failed) {
                     info!(%kind, namespace, "kubernetes watch expired, listing again");
-                } else if let Some(error) = failures.report(&failed) {
-                    warn!(%kind, namespace, error, "kubernetes watch failed");
+                } else {
+                    let error = format!("{kind}, namespace {namespace}: {}", reason(&failed));
+                    failure = Some(metrics.failures.add("kubernetes", error));
+                    if let Some(error) = failures.report(&failed) {
+                        warn!(%kind, namespace, error, "kubernetes watch failed");
+                    }
                 }
                 // Access is denied, or the resource does not exist.
                 if matches!(refusal_code(&failed), Some(403 | 404)) {

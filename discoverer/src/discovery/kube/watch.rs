@@ -92,7 +92,7 @@ fn with_backoff<K>(
 }
 
 /// Returns whether the event shows that the watch works. `Init` does not, since each attempt starts with it.
-fn is_success<K>(event: &watcher::Result<Event<K>>) -> bool {
+pub(super) fn is_success<K>(event: &watcher::Result<Event<K>>) -> bool {
     matches!(
         event,
         Ok(Event::InitDone | Event::Apply(_) | Event::Delete(_))
@@ -122,7 +122,7 @@ impl FailureLog {
 }
 
 /// Describes an error, by the message of the API server if it has responded.
-fn reason(failed: &watcher::Error) -> String {
+pub(super) fn reason(failed: &watcher::Error) -> String {
     let of = |error: &kube::Error| match error {
         kube::Error::Api(status) => status.message.clone(),
         other => Chain(other).to_string(),

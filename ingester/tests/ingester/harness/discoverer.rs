@@ -280,6 +280,13 @@ impl Cluster for Discoverer {
         Err(Status::unimplemented("ingesters do not search targets"))
     }
 
+    async fn discovery_failures(
+        &self,
+        _: Request<v1::DiscoveryFailuresRequest>,
+    ) -> Reply<v1::DiscoveryFailuresResponse> {
+        Err(Status::unimplemented("not part of the test"))
+    }
+
     async fn discovered_targets(
         &self,
         _: Request<v1::DiscoveredTargetsRequest>,

@@ -193,6 +193,13 @@ impl Cluster for Discoverer {
         Ok(Response::new(sets.boxed()))
     }
 
+    async fn discovery_failures(
+        &self,
+        _: Request<v1::DiscoveryFailuresRequest>,
+    ) -> Result<Response<v1::DiscoveryFailuresResponse>, Status> {
+        Ok(Response::new(v1::DiscoveryFailuresResponse::default()))
+    }
+
     async fn search_targets(
         &self,
         _: Request<v1::SearchTargetsRequest>,

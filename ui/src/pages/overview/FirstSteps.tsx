@@ -30,7 +30,7 @@ export function FirstSteps({ jobs }: { jobs: Job[] }) {
   });
   const discovered = useLoad(String(now.value), async (signal) => {
     const [{ data }, names] = await Promise.all([get<Targets>("targets", { state: "active" }, signal), loadJobNames(signal)]);
-    return { nTargets: data.activeTargets.length, doubt: doubtOf({ emptyJobs: emptyJobsOf(names, data.activeTargets), failing: [] }) };
+    return { nTargets: data.activeTargets.length, doubt: doubtOf(emptyJobsOf(names, data.activeTargets), "") };
   }).data;
   const members = data?.members ?? [];
   const active = members.filter(({ state }) => state === "active");

@@ -6,7 +6,7 @@ import { possibleCauses } from "../../core/changes";
 import { DAY } from "../../core/clock";
 import { unscrapedSelector } from "../../core/counts";
 import { changes } from "../../core/day";
-import { doubtOf, loadFailingMechanisms } from "../../core/discovery";
+import { useDiscoveryFailure } from "../../core/discoveryFailure";
 import { capital, count, elapsed, list } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { instant, numbers } from "../../core/promql";
@@ -30,22 +30,22 @@ export interface Job {
 export function Overview() {
   const { data, error } = useLoad(String(now.value), async (signal) => {
     const time = now.peek();
-    const [rules, { data: targets }, working, own, mechanisms] = await Promise.all([
+    const [rules, { data: targets }, working, own] = await Promise.all([
       loadRules(signal),
       instant("count by (job) (up)", time, signal),
       numbers("sum by (job) (up)", time, signal),
       numbers("count by (job) (pleiades_build_info)", time, signal),
-      loadFailingMechanisms(time, signal),
     ]);
     const up = new Map(working.map(({ labels, value }) => [labels["job"], value]));
     const found = targets.resultType === "vector" ? targets.result : [];
     const jobs = found.map(({ metric, value }): Job => ({ name: metric["job"] ?? "", all: Number(value?.[1]), up: up.get(metric["job"]) ?? 0 }));
     const ownJobs = new Set(own.map(({ labels }) => labels["job"]));
     const isAlone = isAdmin() && !teamName.value && jobs.every(({ name }) => ownJobs.has(name)) && !(await hasOtherSeries(jobs, rules, time, signal));
-    return { rules, jobs, isAlone, doubt: doubtOf({ emptyJobs: [], failing: mechanisms }) };
+    return { rules, jobs, isAlone };
   });
+  const doubt = useDiscoveryFailure();
   if (!data) return error ? <Note level="now" title="No answer">{error.message}</Note> : <Skeleton />;
-  const { rules, jobs, isAlone, doubt } = data;
+  const { rules, jobs, isAlone } = data;
   const active = activeAlerts(rules.groups).filter(({ level }) => level !== "fine");
   const hasWarnings = rules.warnings.length + routing.value.warnings.length > 0;
   const nFailingRules = rules.groups.flatMap((group) => group.rules).filter(({ health }) => health === "err").length;

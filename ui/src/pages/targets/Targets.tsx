@@ -1,7 +1,8 @@
 // What is not being scraped, and why?
 import { useMemo } from "preact/hooks";
 import { get, teamName } from "../../core/api";
-import { doubtOf, emptyJobsOf, loadFailingMechanisms, loadJobNames } from "../../core/discovery";
+import { doubtOf, emptyJobsOf, loadJobNames } from "../../core/discovery";
+import { useDiscoveryFailure } from "../../core/discoveryFailure";
 import { capital, count, list, whole } from "../../core/format";
 import { useLoad } from "../../core/load";
 import { link, param, place } from "../../core/place";
@@ -25,33 +26,34 @@ type Show = "all" | "failing" | "dropped";
 
 export function Targets() {
   const { data, error } = useLoad(String(now.value), async (signal) => {
-    const [targets, samples, names, mechanisms, down] = await Promise.all([
+    const [targets, samples, names, down] = await Promise.all([
       get<Data>("targets", { state: "active" }, signal),
       numbersBy("job", "max by (job) (scrape_samples_scraped)", now.value, signal),
       loadJobNames(signal),
-      loadFailingMechanisms(now.value, signal),
       numbersBy("job", "count by (job) (up == 0)", now.value, signal),
     ]);
     // The navigation and the Overview also count the failing targets of those who push.
     for (const { labels } of targets.data.activeTargets) down.delete(labels.job ?? "");
     const emptyJobs = emptyJobsOf(names, targets.data.activeTargets);
     const jobs = [...jobsOf(targets.data.activeTargets, samples), ...emptyJobs.map((name): Job => ({ name, targets: [], failing: [] }))];
-    return { ...targets, jobs, nEmpty: emptyJobs.length, downElsewhere: [...down.keys()], isFailing: mechanisms.length > 0, doubt: doubtOf({ emptyJobs, failing: mechanisms }) };
+    return { ...targets, jobs, emptyJobs, downElsewhere: [...down.keys()] };
   });
+  const failure = useDiscoveryFailure();
   // Prometheus' links name a job in `pool` or `scrapePool`.
   const { params, name } = place.value;
   const [filter, setFilter] = param("search", params.get("pool") ?? params.get("scrapePool") ?? "");
   const [show, setShow] = param<Show>("show", name === "service-discovery" ? "dropped" : "all");
   const found = useMemo(() => (data?.jobs ?? []).map((job) => narrowed(job, filter)).filter((job) => job !== undefined), [data, filter]);
   if (!data) return error ? <Note level="now" title="No answer">{error.message}</Note> : <Skeleton />;
+  const doubt = doubtOf(data.emptyJobs, failure);
   const failing = data.jobs.filter((job) => job.failing.length > 0);
   const shown = show === "failing" ? found.filter((job) => job.failing.length > 0) : found;
   return (
     <>
-      <Sentence all={data.data.activeTargets} failing={failing} nEmpty={data.nEmpty} doubt={data.doubt} />
-      {data.isFailing && data.data.activeTargets.length > 0 && (
+      <Sentence all={data.data.activeTargets} failing={failing} nEmpty={data.emptyJobs.length} doubt={doubt} />
+      {failure && data.data.activeTargets.length > 0 && (
         <Note level="soon" title="Discovery">
-          {data.doubt}
+          {doubt}
         </Note>
       )}
       {data.downElsewhere.length > 0 && (
@@ -81,7 +83,7 @@ export function Targets() {
         </header>
         {show === "dropped" ? <Dropped filter={filter} /> : <JobRows jobs={shown} isFiltered={filter !== ""} />}
       </section>
-      <WhyMissing doubt={data.doubt} />
+      <WhyMissing doubt={doubt} />
     </>
   );
 }

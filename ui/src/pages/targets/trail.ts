@@ -64,7 +64,7 @@ function undiscovered(name: string, { objects, watchedNamespaces: watched, nJobs
   }
   const kubernetes = watched.length > 0 ? `, and the watched pods and services in ${scope}` : "";
   const jobs = nJobs === undefined ? "your team" : count(nJobs, "job");
-  const why = stop("Not found", `Searched the targets of ${jobs}${kubernetes}. ${doubt || "Check that a job looks where it runs, and under this name. Errors of discovery are in the log of the discoverers, or of pleiades all."}`);
+  const why = stop("Not found", `Searched the targets of ${jobs}${kubernetes}. ${doubt || "Check that a job looks where it runs, and under this name."}`);
   return { answer: `No discovery has found ${name}.`, steps: [why, ...notReached(1)] };
 }
 
