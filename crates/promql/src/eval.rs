@@ -12,6 +12,7 @@ mod aggregate;
 pub(crate) mod arithmetic;
 mod binary;
 mod column;
+mod edges;
 pub(crate) mod functions;
 mod grid;
 mod histogram_accumulator;

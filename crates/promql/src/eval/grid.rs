@@ -117,19 +117,11 @@ impl Grid {
 #[inline(always)]
 pub(super) fn count_until<S>(
     samples: &[S],
-    mut n: usize,
+    n: usize,
     time: i64,
     at: impl Fn(&S) -> Timestamp,
 ) -> usize {
     let is_reached = |sample: &&S| at(sample).as_millis() <= time;
-    // A branch for each sample would often be mispredicted, since jitter varies the number of samples per step.
-    while let Some(next) = samples[n..].first_chunk::<6>() {
-        let n_reached = next.iter().filter(is_reached).count();
-        n += n_reached;
-        if n_reached < next.len() {
-            return n;
-        }
-    }
     n + samples[n..].iter().take_while(is_reached).count()
 }
 

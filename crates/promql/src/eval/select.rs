@@ -6,6 +6,7 @@ use model::{Labels, Series, is_stale_nan};
 use super::{
     EvalResult, Evaluator, Sink,
     column::{Column, EvalSeries},
+    edges::Edge,
     grid::{Grid, count_until, lifetime},
     histogram_stats::without_buckets,
     merge::NameRemover,
@@ -102,21 +103,27 @@ fn latest_samples(
         (time.saturating_sub(select.lookback.as_millis()), time)
     };
     let steps = grid.steps_between(lifetime(samples, &histograms), window);
-    // The numbers of samples up to the time of the step.
-    let (mut n_floats, mut n_histograms) = (0, 0);
+    if steps.is_empty() {
+        return Column::default();
+    }
+    let (first, stride) = (
+        window(grid.time(steps.start)).1,
+        select.reference.stride(grid.step),
+    );
+    let mut edge = Edge::new(samples, |sample| sample.at, first, stride);
     if field == SampleField::Value && histograms.is_empty() {
-        let values = steps.clone().map(|i| {
-            let (oldest, time) = window(grid.time(i));
-            n_floats = count_until(samples, n_floats, time, |sample| sample.at);
+        let values = steps.clone().map(|_| {
+            let (time, n_floats) = edge.advance();
+            let oldest = time.saturating_sub(select.lookback.as_millis());
             let latest = samples[..n_floats].last()?;
             (latest.at.as_millis() > oldest && !is_stale_nan(latest.value)).then_some(latest.value)
         });
         return Column::of_floats(steps, values);
     }
-    let mut column = Column::over(steps.clone());
+    let (mut column, mut n_histograms) = (Column::over(steps.clone()), 0);
     for i in steps {
         let (oldest, time) = window(grid.time(i));
-        n_floats = count_until(samples, n_floats, time, |sample| sample.at);
+        let (_, n_floats) = edge.advance();
         n_histograms = count_until(&histograms, n_histograms, time, |sample| sample.at);
         let float = samples[..n_floats].last();
         let histogram = histograms[..n_histograms].last();

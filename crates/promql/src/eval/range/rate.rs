@@ -1,4 +1,6 @@
 //! `rate`, `increase`, `delta`, `irate` and `idelta`.
+use std::ops::Range;
+
 use model::Sample;
 
 use super::{
@@ -25,8 +27,8 @@ pub(crate) enum Extrapolation {
 pub(super) struct ExtrapolatedRate {
     kind: Extrapolation,
     resets: EventCounts,
-    /// The intervals of the window at each step, which are reused for series with the same timestamps.
-    intervals: Vec<Option<Intervals>>,
+    /// The [factor](Intervals::factor) of the window at each step, which is reused for series with the same timestamps.
+    factors: Vec<f64>,
 }
 
 /// The part of the extrapolation that depends on timestamps only. All durations are in seconds.
@@ -40,66 +42,56 @@ struct Intervals {
     to_end: f64,
     /// The width of the window.
     range: f64,
-    /// The factor to multiply the change with, unless the counter started within the window.
-    factor: f64,
 }
 
 impl Intervals {
-    /// Returns the intervals of the window from `start` to `end`, if it has two `floats` or more.
+    /// Returns the intervals of the window from `start` to `end`, which contains all `floats`, if these are two or more.
     #[inline(always)]
-    fn new(
-        kind: Extrapolation,
-        floats: &[Sample],
-        n_omitted: usize,
-        (start, end): (i64, i64),
-    ) -> Option<Self> {
+    fn new(floats: &[Sample], n_omitted: usize, (start, end): (i64, i64)) -> Option<Self> {
         let [first, .., last] = floats else {
             return None;
         };
         let (first, last) = (first.at.as_millis(), last.at.as_millis());
-        let seconds = |from: i64, to: i64| to.saturating_sub(from) as f64 / 1000.0;
+        let seconds = |from: i64, to: i64| to.wrapping_sub(from) as f64 / 1000.0;
         let sampled = seconds(first, last);
         let average_interval = sampled / (floats.len() + n_omitted - 1) as i64 as f64;
-        let intervals = Self {
+        Some(Self {
             sampled,
             to_start: reach(seconds(start, first), average_interval),
             to_end: reach(seconds(last, end), average_interval),
             range: seconds(start, end),
-            factor: 0.0,
-        };
-        Some(Self {
-            factor: intervals.factor(kind, intervals.to_start),
-            ..intervals
         })
     }
 
     /// Returns the result for a window that begins with the value `first`.
     #[inline(always)]
-    fn extrapolate(&self, kind: Extrapolation, first: f64, change: f64) -> f64 {
-        let mut factor = self.factor;
-        // A counter is never negative, so the extrapolation must stop where its slope reaches zero. That is usually
-        // long before the window, which this comparison detects without a division.
-        let starts_before = self.sampled * first > self.to_start * change * 1.001;
-        if !starts_before && kind != Extrapolation::Delta && change > 0.0 && first >= 0.0 {
-            let to_zero = self.sampled * (first / change);
-            if to_zero < self.to_start {
-                factor = self.factor(kind, to_zero);
-            }
+    fn extrapolate(mut self, kind: Extrapolation, first: f64, change: f64) -> f64 {
+        // A counter is never negative, so the extrapolation must stop where its slope reaches zero.
+        if may_reach_zero(kind, first, change) {
+            self.to_start = self.to_start.min(self.sampled * (first / change));
         }
-        change * factor
+        change * self.factor(kind)
     }
 
-    /// Returns the factor for an extrapolation by `to_start` seconds before the first sample.
-    fn factor(&self, kind: Extrapolation, to_start: f64) -> f64 {
+    /// Returns the factor by which the change from the first to the last sample is multiplied.
+    #[inline(always)]
+    fn factor(self, kind: Extrapolation) -> f64 {
         let mut factor = 1.0;
         if self.sampled != 0.0 {
-            factor = (self.sampled + to_start + self.to_end) / self.sampled;
+            factor = (self.sampled + self.to_start + self.to_end) / self.sampled;
         }
         if kind == Extrapolation::Rate {
             factor /= self.range;
         }
         factor
     }
+}
+
+/// Returns false if a counter that rises from `first` by `change` was above zero as far back as any window extrapolates. That is less than
+/// 1.1 times the sampled duration.
+#[inline(always)]
+fn may_reach_zero(kind: Extrapolation, first: f64, change: f64) -> bool {
+    first <= 2.0 * change && change > 0.0 && first >= 0.0 && kind != Extrapolation::Delta
 }
 
 /// Returns how far a series with a sample every `interval` is extrapolated into the `gap` at an edge of the window.
@@ -118,7 +110,7 @@ impl ExtrapolatedRate {
         Self {
             kind,
             resets: EventCounts::resets(),
-            intervals: Vec::new(),
+            factors: Vec::new(),
         }
     }
 
@@ -146,10 +138,27 @@ fn add_resets(mut change: f64, samples: &[Sample]) -> f64 {
     change
 }
 
+/// Returns the result at `step` for a counter without resets that [may reach zero](may_reach_zero).
+#[cold]
+fn extrapolate_young(
+    kind: Extrapolation,
+    windows: &FloatWindows<'_>,
+    step: usize,
+    indexes: Range<usize>,
+) -> Option<f64> {
+    let (n_omitted, floats) = (
+        windows.omitted.among(indexes.clone()),
+        &windows.floats[indexes],
+    );
+    let (first, last) = (floats.first()?.value, floats.last()?.value);
+    let intervals = Intervals::new(floats, n_omitted, windows.bounds(step))?;
+    Some(intervals.extrapolate(kind, first, last - first))
+}
+
 impl WindowFunction for ExtrapolatedRate {
     fn start_series(&mut self, floats: &[Sample], same_windows: bool) {
         if !same_windows {
-            self.intervals.clear();
+            self.factors.clear();
         }
         if self.kind != Extrapolation::Delta {
             self.resets.start_series(floats, same_windows);
@@ -160,7 +169,7 @@ impl WindowFunction for ExtrapolatedRate {
     #[inline(always)]
     fn value(&mut self, window: Window<'_>) -> Result<Option<f64>, EvalError> {
         let bounds = (window.start, window.end);
-        let intervals = Intervals::new(self.kind, window.floats, window.n_omitted, bounds);
+        let intervals = Intervals::new(window.floats, window.n_omitted, bounds);
         Ok(intervals.map(|i| i.extrapolate(self.kind, window.first().value, self.change(&window))))
     }
 
@@ -169,17 +178,27 @@ impl WindowFunction for ExtrapolatedRate {
             return None;
         }
         let (kind, floats) = (self.kind, windows.floats);
-        if self.intervals.is_empty() {
-            self.intervals.extend(windows.iter().map(|(step, indexes)| {
-                let bounds = windows.op.window(windows.grid.time(step));
+        let steps = &windows.indexes.steps;
+        if self.factors.is_empty() && !steps.is_empty() {
+            let (mut start, end) = windows.bounds(steps.start);
+            let (width, stride) = (end - start, windows.op.reference.stride(windows.grid.step));
+            self.factors.extend(windows.iter().map(move |(_, indexes)| {
                 let n_omitted = windows.omitted.among(indexes.clone());
-                Intervals::new(kind, &floats[indexes], n_omitted, bounds)
+                let bounds = (start, start.wrapping_add(width));
+                start = start.wrapping_add(stride);
+                let intervals = Intervals::new(&floats[indexes], n_omitted, bounds);
+                intervals.map_or(0.0, |intervals| intervals.factor(kind))
             }));
         }
-        let values = (windows.iter().zip(&self.intervals)).map(|((_, indexes), intervals)| {
-            let intervals = intervals.as_ref()?;
-            let (first, last) = (floats[indexes.start].value, floats[indexes.end - 1].value);
-            Some(intervals.extrapolate(kind, first, last - first))
+        let values = (windows.iter().zip(&self.factors)).map(|((step, indexes), factor)| {
+            let [first, .., last] = &floats[indexes.clone()] else {
+                return None;
+            };
+            let change = last.value - first.value;
+            if may_reach_zero(kind, first.value, change) {
+                return extrapolate_young(kind, windows, step, indexes);
+            }
+            Some(change * factor)
         });
         Some(Column::of_floats(windows.indexes.steps.clone(), values))
     }

@@ -9,7 +9,8 @@ use crate::{
     eval::{
         Check, EvalResult,
         column::histogram_size,
-        grid::{Grid, count_until, lifetime},
+        edges::Edge,
+        grid::{Grid, lifetime},
         sample_stats::WindowSizes,
     },
     plan::tree::MatrixOp,
@@ -76,6 +77,12 @@ impl FloatWindows<'_> {
         (self.indexes.steps.clone()).zip(self.indexes.floats.iter().cloned())
     }
 
+    /// Returns the exclusive start and the inclusive end of the window at `step`.
+    #[inline]
+    pub(super) fn bounds(&self, step: usize) -> (i64, i64) {
+        self.op.window(self.grid.time(step))
+    }
+
     pub(super) fn sizes(&self) -> WindowSizes {
         let mut sizes = WindowSizes::default();
         for (step, floats) in self.iter().filter(|(_, floats)| !floats.is_empty()) {
@@ -113,11 +120,14 @@ fn append_windows(
     times: &[Timestamp],
     windows: &mut Vec<Range<usize>>,
 ) {
-    let (mut first, mut end) = (0, 0);
-    windows.extend(steps.map(|step| {
-        let (start, stop) = with_margins(op, grid.time(step));
-        first = count_until(times, first, start, |at| *at);
-        end = count_until(times, end, stop, |at| *at);
+    if steps.is_empty() {
+        return;
+    }
+    let (start, stop) = with_margins(op, grid.time(steps.start));
+    let edge = |time| Edge::new(times, |at| *at, time, op.reference.stride(grid.step));
+    let (mut start, mut stop) = (edge(start), edge(stop));
+    windows.extend(steps.map(move |_| {
+        let ((_, first), (_, end)) = (start.advance(), stop.advance());
         first.min(end)..end
     }));
 }

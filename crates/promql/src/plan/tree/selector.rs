@@ -18,6 +18,11 @@ impl ReferenceTime {
     pub(crate) fn at_step(self, step_time: i64) -> i64 {
         self.at.unwrap_or(step_time).saturating_sub(self.offset)
     }
+
+    /// Returns how far the reference time moves between steps that are `step` milliseconds apart.
+    pub(crate) const fn stride(self, step: i64) -> i64 {
+        if self.at.is_some() { 0 } else { step }
+    }
 }
 
 /// Selects the latest sample of each series.
