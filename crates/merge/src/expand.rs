@@ -34,7 +34,7 @@ impl<'s> Rows<'s> {
         Self {
             headers: &slice.rows,
             has_markers: !slice.group.is_pushed(),
-            is_ascending: times.is_sorted_by(|a, b| a < b),
+            is_ascending: ascend(&times),
             first: times.partition_point(|at| *at < range.start()),
             end: times.partition_point(|at| *at <= range.end()),
             times,
@@ -124,14 +124,20 @@ impl<'s> Rows<'s> {
     /// then invalid.
     fn expand_runs(&self, series: &SeriesSlice, values: &[f64], samples: &mut Vec<Sample>) -> bool {
         let mut continued = series.omitted.iter().map(|(i, _)| i as usize).peekable();
-        let mut end = 0;
+        let (mut end, mut newest) = (0, None);
         for rows in series.rows.runs() {
             let (first, after) = (rows.start as usize, rows.end as usize);
             let indexes = end..end + rows.len();
             end = indexes.end;
             let explicit = series.times.get(indexes.clone());
             let times = explicit.unwrap_or(&self.times[first..after]);
-            let points = times.iter().zip(&values[indexes]);
+            if newest >= times.first() || !ascend(times) {
+                return false;
+            }
+            newest = times.last();
+            let from = times.partition_point(|at| *at < self.range.start());
+            let to = times.partition_point(|at| *at <= self.range.end());
+            let points = times[from..to].iter().zip(&values[indexes][from..]);
             samples.extend(points.map(|(at, value)| Sample {
                 at: *at,
                 value: *value,
@@ -148,20 +154,16 @@ impl<'s> Rows<'s> {
             let row = &self.headers[after - 1];
             let can_end = row.stamp.timestamps.tracks_staleness || times.last() == Some(&row.at);
             if can_end && continued.peek() != Some(&(end - 1)) {
-                if next.at <= row.at {
+                if next.at <= row.at || Some(&next.at) <= newest {
                     return false;
                 }
-                samples.push(Sample {
+                newest = Some(&next.at);
+                samples.extend(self.range.contains(next.at).then_some(Sample {
                     at: next.at,
                     value: STALE_NAN,
-                });
+                }));
             }
         }
-        if !samples.is_sorted_by(|a, b| a.at < b.at) {
-            return false;
-        }
-        samples.truncate(samples.partition_point(|s| s.at <= self.range.end()));
-        samples.drain(..samples.partition_point(|s| s.at < self.range.start()));
         true
     }
 
@@ -179,4 +181,13 @@ impl<'s> Rows<'s> {
         });
         points::expand(points, self.headers, self.has_markers, self.range, expanded);
     }
+}
+
+/// Returns true if `times` strictly ascend.
+fn ascend(times: &[Timestamp]) -> bool {
+    // A fold of integers does not stop early, which allows vectorization.
+    let pairs = times.iter().zip(times.get(1..).unwrap_or_default());
+    pairs.fold(0, |any, (a, b)| {
+        any | i64::from(a.as_millis() >= b.as_millis())
+    }) == 0
 }
