@@ -23,10 +23,10 @@ use model::{Presence, RowHeader, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
 use store::Borrowed;
 
-use self::{builder::encode_chunk, chain::Chain, explicit_times::TimesReader};
+use self::{builder::encode_chunk, chain::Chain};
 pub(crate) use self::{
     builder::{BlockBuilder, Loose},
-    explicit_times::{Lender, LoadColumns},
+    explicit_times::{Lender, LoadColumns, TimesReader},
     order::compacted_order,
     ordinal_set::OrdinalSet,
     rows::PackedRows,
@@ -333,12 +333,12 @@ impl BlockHead {
                 Reader::new(columns),
                 &self.ordinals,
                 wanted,
-                &|_| {
+                &mut TimesReader::new(&|_| {
                     Err(DecodeError {
                         offset: 0,
                         what: "borrowed times without chunks",
                     })
-                },
+                }),
                 dst,
             ),
             None => Ok(()),
@@ -357,16 +357,22 @@ impl BlockHead {
         })
     }
 
-    /// Appends the columns of `wanted` that the chunk `number` contains. `load` returns the other chunks.
+    /// Appends the columns of `wanted` that the chunk `number` contains. `times` loads the chunks that lend timestamps.
     pub(crate) fn chunk_columns(
         &self,
         number: u16,
         chunk: &[u8],
         wanted: &OrdinalSet,
-        load: LoadColumns<'_>,
+        times: &mut TimesReader<'_>,
         dst: &mut Vec<Column>,
     ) -> Result<(), DecodeError> {
-        self.loose_columns(chunk, self.chunk_ordinals(number), wanted, load, dst)
+        self.read_columns(
+            open(chunk)?.1,
+            self.chunk_ordinals(number),
+            wanted,
+            times,
+            dst,
+        )
     }
 
     /// Like [`Self::chunk_columns`], for a chunk whose columns have `ordinals`.
@@ -378,7 +384,13 @@ impl BlockHead {
         load: LoadColumns<'_>,
         dst: &mut Vec<Column>,
     ) -> Result<(), DecodeError> {
-        self.read_columns(open(chunk)?.1, ordinals, wanted, load, dst)
+        self.read_columns(
+            open(chunk)?.1,
+            ordinals,
+            wanted,
+            &mut TimesReader::new(load),
+            dst,
+        )
     }
 
     fn read_columns(
@@ -386,12 +398,12 @@ impl BlockHead {
         mut reader: Reader<'_>,
         ordinals: &[u32],
         wanted: &OrdinalSet,
-        load: LoadColumns<'_>,
+        times_reader: &mut TimesReader<'_>,
         dst: &mut Vec<Column>,
     ) -> Result<(), DecodeError> {
         // The next column may share the timestamps of a column that is skipped.
         let mut skipped: Option<&[u8]> = None;
-        let (mut shared, times_reader) = (Vec::new(), &mut TimesReader::new(load));
+        let mut shared = Vec::new();
         // The index in `dst` of the last column with timestamps.
         let mut last: Option<usize> = None;
         let mut chain = Chain::default();

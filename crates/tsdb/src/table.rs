@@ -172,13 +172,14 @@ impl Column {
         self.omitted.iter().map(|(i, _)| i)
     }
 
-    /// Returns true if the sample of `row` has an explicit timestamp in `range`.
-    fn has_time_in(&self, row: u32, range: TimeRange) -> bool {
-        let i = self.rows.count_below(row);
-        let time = self.time(i);
-        self.rows.get(i) == Some(row)
-            && time != OWN_TIME
-            && range.contains(Timestamp::from_millis(time))
+    /// Iterates over those of `rows` whose sample has an explicit timestamp in `range`.
+    fn rows_with_times_in(&self, rows: &Range<u32>, range: TimeRange) -> impl Iterator<Item = u32> {
+        let part = self.rows.count_below(rows.start)..self.rows.count_below(rows.end);
+        let times = self.times.get(part.clone()).unwrap_or_default();
+        let is_in =
+            move |time: i64| time != OWN_TIME && range.contains(Timestamp::from_millis(time));
+        let found = part.zip(times).filter(move |(_, time)| is_in(**time));
+        found.filter_map(|(i, _)| self.rows.get(i))
     }
 
     /// Returns the explicit timestamp of the sample `i`, or [`OWN_TIME`].
@@ -328,17 +329,14 @@ impl RowRange {
         let mut selected: Vec<bool> = rows.iter().map(|row| range.contains(row.at)).collect();
         for (table, mapping) in tables.iter().zip(mappings) {
             let timed = table.columns.iter().filter(|c| !c.times.is_empty());
-            let bounds = timed
-                .clone()
-                .flat_map(|column| column.rows.get(0).zip(column.rows.last()));
-            let Some((first, last)) = bounds.reduce(|a, b| (a.0.min(b.0), a.1.max(b.1))) else {
+            if timed.clone().next().is_none() {
                 continue;
-            };
-            for (row, merged) in
-                (first..=last).filter_map(|row| Some((row, mapping.get(row)? as usize)))
-            {
-                selected[merged] =
-                    selected[merged] || timed.clone().any(|column| column.has_time_in(row, range));
+            }
+            for rows in mapping.unmarked(table.rows.len() as u32, &selected) {
+                let found = timed
+                    .clone()
+                    .flat_map(|column| column.rows_with_times_in(&rows, range));
+                found.for_each(|row| mapping.mark(row..row + 1, &mut selected));
             }
         }
         selected

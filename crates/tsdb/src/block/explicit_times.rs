@@ -57,7 +57,7 @@ pub(crate) enum Lender<'e> {
 pub(crate) type LoadColumns<'l> = &'l dyn Fn(u16) -> Result<Lender<'l>, DecodeError>;
 
 /// Decodes timestamps, and loads each chunk that lends some only once.
-pub(super) struct TimesReader<'l> {
+pub(crate) struct TimesReader<'l> {
     load: LoadColumns<'l>,
     loaded: HashMap<u16, Lender<'l>>,
 }
@@ -118,7 +118,7 @@ pub(super) fn encode(
 }
 
 impl<'l> TimesReader<'l> {
-    pub(super) fn new(load: LoadColumns<'l>) -> Self {
+    pub(crate) fn new(load: LoadColumns<'l>) -> Self {
         Self {
             load,
             loaded: HashMap::default(),

@@ -11,8 +11,8 @@
 use model::{GroupKey, KahanSum, Statistic};
 
 use super::{
-    BlockHead, Compression, Lender, LoadColumns, OrdinalSet, PackedRows, builder::put_columns,
-    explicit_times::Lenders,
+    BlockHead, Compression, Lender, LoadColumns, OrdinalSet, PackedRows, TimesReader,
+    builder::put_columns, explicit_times::Lenders,
 };
 use crate::{
     codec::{DecodeError, Reader, floats, open, presence, put_bytes, seal, times},
@@ -306,7 +306,8 @@ pub(crate) fn decode(
     }
     let head = BlockHead::of_rows(rows.headers(kept.iter().map(|row| *row as usize)));
     let (mut columns, mut summaries) = (Vec::new(), Vec::new());
-    head.read_columns(reader, &summarized, wanted, load, &mut columns)?;
+    let lent = &mut TimesReader::new(load);
+    head.read_columns(reader, &summarized, wanted, lent, &mut columns)?;
     let mut statistics = summarized.iter().zip(statistics);
     for mut column in columns {
         column.rows = if column.rows.len() == kept.len() {

@@ -60,7 +60,7 @@ fn read(
                 number,
                 chunk,
                 wanted,
-                &|number| lender(&head, encoded, number),
+                &mut TimesReader::new(&|number| lender(&head, encoded, number)),
                 &mut columns,
             )?;
         }
@@ -168,7 +168,7 @@ proptest! {
             let wanted = RoaringBitmap::from_iter([whole.ordinal.0]);
             let mut found = Vec::new();
             match encoded.chunks.get(i / CHUNK) {
-                Some(chunk) => head.chunk_columns((i / CHUNK) as u16, chunk, &(&wanted).into(), &|number| lender(&head, &encoded, number), &mut found),
+                Some(chunk) => head.chunk_columns((i / CHUNK) as u16, chunk, &(&wanted).into(), &mut TimesReader::new(&|number| lender(&head, &encoded, number)), &mut found),
                 None => head.inline_columns(&(&wanted).into(), &mut found),
             }.unwrap();
             let mut part = Column::new(whole.ordinal);

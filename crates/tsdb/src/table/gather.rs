@@ -49,6 +49,24 @@ impl RowMapping {
         }
     }
 
+    /// Returns the runs of those of `n_rows` rows that have a merged row whose entry of `marks` is not set.
+    pub(super) fn unmarked(&self, n_rows: u32, marks: &[bool]) -> Vec<Range<u32>> {
+        let mut runs: Vec<Range<u32>> = Vec::new();
+        if let Self::Run(run) = self
+            && (marks[run.merged_of(0..n_rows)].iter()).fold(true, |all, mark| all & mark)
+        {
+            return runs;
+        }
+        let is_unmarked = |row: &u32| self.get(*row).is_some_and(|row| !marks[row as usize]);
+        for row in (0..n_rows).filter(is_unmarked) {
+            match runs.last_mut() {
+                Some(run) if run.end == row => run.end += 1,
+                _ => runs.push(row..row + 1),
+            }
+        }
+        runs
+    }
+
     fn renumber(&mut self, new: impl Fn(u32) -> Option<u32>) {
         let n_rows = match self {
             Self::Run(run) => run.rows.end,

@@ -3,11 +3,11 @@ use std::{cell::Cell, sync::Arc};
 
 use model::{GroupKey, Presence, TimeRange};
 use roaring::RoaringBitmap;
-use store::{Borrowed, KeyRange};
+use store::{Borrowed, KeyRange, StoreError};
 
 use super::store_reader::StoreReader;
 use crate::{
-    block::{EncodedBlock, OrdinalSet, Weight},
+    block::{EncodedBlock, OrdinalSet, TimesReader, Weight},
     codec::DecodeError,
     db::state::{
         damage::{MISSING_CHUNK, unless_corrupt},
@@ -17,6 +17,26 @@ use crate::{
     keys::{DATA, FamilyKind, Key, KeyParts},
     table::{Column, RowRange},
 };
+
+/// Gets the entries that a decoder asks for, and keeps a failure of the store, which must not count as damage.
+pub(super) struct FurtherEntries<'s> {
+    reader: &'s StoreReader<'s>,
+    family: &'s str,
+    failure: Cell<Option<StoreError>>,
+}
+
+impl<'s> FurtherEntries<'s> {
+    pub(super) fn get(&self, key: &[u8]) -> Result<Borrowed<'s>, DecodeError> {
+        let entry = self.reader.get_borrowed(self.family, key);
+        let entry = entry.map_err(|error| self.failure.set(Some(error)));
+        entry.ok().flatten().ok_or(MISSING_CHUNK)
+    }
+
+    /// Returns `decoded`, unless the store has failed since the last call.
+    pub(super) fn unless_failed<T>(&self, decoded: Result<T, TsdbError>) -> Result<T, TsdbError> {
+        (self.failure.take()).map_or(decoded, |error| Err(error.into()))
+    }
+}
 
 impl StoreReader<'_> {
     /// Returns the first group from `from` on that has a block in `family`.
@@ -178,50 +198,41 @@ impl StoreReader<'_> {
         let mut errors = Vec::new();
         let wanted = &OrdinalSet::from(wanted);
         if !head.is_inline() {
-            for number in head.chunks_with(wanted) {
-                errors.extend(
-                    unless_corrupt(self.decode_chunk(block, number, wanted, &mut columns))?.err(),
-                );
-            }
+            errors = self.decode_chunks(block, &head.chunks_with(wanted), wanted, &mut columns)?;
         } else if let Err(source) = head.inline_columns(wanted, &mut columns) {
             errors.push(TsdbError::corrupt(family, id.description(), source));
         }
         Ok((columns, errors))
     }
 
-    /// Appends the columns of `wanted` that the chunk `number` contains.
-    pub(super) fn decode_chunk(
+    /// Appends the columns of `wanted` that the chunks `numbers` contain, and returns the errors of the damaged ones.
+    pub(super) fn decode_chunks(
         &self,
         block: &StoredBlock,
-        number: u16,
+        numbers: &[u16],
         wanted: &OrdinalSet,
         columns: &mut Vec<Column>,
-    ) -> Result<(), TsdbError> {
+    ) -> Result<Vec<TsdbError>, TsdbError> {
         let StoredBlock { family, id, head } = block;
-        self.with_entries(family, |get| {
-            let load = |lender| head.encoded_columns(get(id.key(CHUNK).u16(lender).bytes())?);
-            self.with_chunk(block, number, |chunk| {
-                head.chunk_columns(number, chunk, wanted, &load, columns)
-            })
-        })
+        let entries = self.entries(family);
+        let load = |lender| head.encoded_columns(entries.get(&id.key(CHUNK).u16(lender).bytes())?);
+        // The chunks of a block mostly borrow from the same few.
+        let (mut times, mut errors) = (TimesReader::new(&load), Vec::new());
+        for &number in numbers {
+            let decoded = self.with_chunk(block, number, |chunk| {
+                head.chunk_columns(number, chunk, wanted, &mut times, columns)
+            });
+            errors.extend(unless_corrupt(entries.unless_failed(decoded))?.err());
+        }
+        Ok(errors)
     }
 
-    /// Lets `decode` get further entries of `family`. If the store fails meanwhile, its error is returned, so that it does not count as damage.
-    pub(super) fn with_entries<'s, T>(
-        &'s self,
-        family: &str,
-        decode: impl FnOnce(
-            &dyn Fn(Vec<u8>) -> Result<Borrowed<'s>, DecodeError>,
-        ) -> Result<T, TsdbError>,
-    ) -> Result<T, TsdbError> {
-        let failure = Cell::new(None);
-        let decoded = decode(&|key| {
-            let entry = self
-                .get_borrowed(family, &key)
-                .map_err(|error| failure.set(Some(error)));
-            entry.ok().flatten().ok_or(MISSING_CHUNK)
-        });
-        failure.take().map_or(decoded, |error| Err(error.into()))
+    pub(super) fn entries<'s>(&'s self, family: &'s str) -> FurtherEntries<'s> {
+        FurtherEntries {
+            reader: self,
+            family,
+            failure: Cell::new(None),
+        }
     }
 
     fn with_chunk<T>(

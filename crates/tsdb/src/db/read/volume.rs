@@ -117,8 +117,8 @@ impl StoreReader<'_> {
             }
             let decode = |lacking: &OrdinalSet| {
                 let mut decoded = Vec::new();
-                let read = unless_corrupt(self.decode_chunk(block, number, lacking, &mut decoded));
-                read.map(|intact| intact.ok().map(|()| decoded))
+                let errors = self.decode_chunks(block, &[number], lacking, &mut decoded);
+                errors.map(|errors| errors.is_empty().then_some(decoded))
             };
             match thinner.thin_chunk(rows, statistic, lacking, summaries, decode)? {
                 Some(thinned) => columns.extend(thinned),
@@ -144,24 +144,14 @@ impl StoreReader<'_> {
             return Ok(Vec::new());
         };
         let what = || format!("summary {number} of {}", id.description());
-        self.with_entries(family, |get| {
-            let load = |lender| {
-                summary::encoded_columns(
-                    get(id.summary_key(lender))?,
-                    &sealed.rows,
-                    head.chunk_ordinals(lender).len(),
-                )
-            };
-            summary::decode(
-                &stored,
-                &sealed.rows,
-                head.chunk_ordinals(number),
-                wanted,
-                statistic,
-                &load,
-            )
-            .map_err(|source| TsdbError::corrupt(family, what(), source))
-        })
+        let entries = self.entries(family);
+        let load = |lender| {
+            let entry = entries.get(&id.summary_key(lender))?;
+            summary::encoded_columns(entry, &sealed.rows, head.chunk_ordinals(lender).len())
+        };
+        let ordinals = head.chunk_ordinals(number);
+        let decoded = summary::decode(&stored, &sealed.rows, ordinals, wanted, statistic, &load);
+        entries.unless_failed(decoded.map_err(|source| TsdbError::corrupt(family, what(), source)))
     }
 
     /// Decodes the summaries of a block.
