@@ -44,7 +44,7 @@ use crate::{
 const MAX_BUFFER_BYTES: usize = 128 << 10;
 /// The maximum number of concurrent requests of an HTTP/2 connection.
 const MAX_STREAMS: u32 = 32;
-/// The default level of gzip takes twice the time, for results of queries that are only a tenth smaller.
+/// The default level of gzip takes twice the time, for results of queries that are only 6 to 8 % smaller.
 const COMPRESSION: CompressionLevel = CompressionLevel::Precise(2);
 /// A smaller response fits into one packet anyway.
 const MIN_COMPRESSED_BYTES: u64 = 1024;
