@@ -3,6 +3,7 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use cluster::{Cluster, CommittedTeams, Membership, TeamsCache, USAGE_READS, USAGE_RECORDING};
 use config::Teams;
+use coverage::ShardSet;
 use model::{GroupKey, Labels, METRIC_NAME, Matcher, NodeId, Shard, Timestamp};
 use runtime::Components;
 use tokio::time::{Instant, sleep, timeout};
@@ -27,6 +28,8 @@ pub(crate) struct Census {
     components: Components,
     cache: TeamsCache,
     file: Option<Arc<Teams>>,
+    /// The shards that the previous process stored, or all if it has saved none.
+    saved_shards: ShardSet,
 }
 
 impl Census {
@@ -43,6 +46,11 @@ impl Census {
             components,
             cache: TeamsCache::default(),
             file: None,
+            saved_shards: if saved.shards.is_empty() {
+                ShardSet::ALL
+            } else {
+                saved.shards.clone()
+            },
         };
         if let Some(config) = saved
             .config
@@ -134,13 +142,14 @@ impl Census {
         true
     }
 
-    /// Counts the series of `targets` and the pushed ones. Until the ingester knows its `place`, all shards count.
+    /// Counts the series of `targets` and the pushed ones. Until the ingester knows its `place`, the saved shards count.
     async fn count(&self, targets: Vec<(GroupKey, Labels)>, place: Option<(Arc<Cluster>, NodeId)>) {
         let (limiter, file, now) = (
             Arc::clone(&self.limiter),
             self.file.clone(),
             self.components.clock.now(),
         );
+        let saved_shards = self.saved_shards.clone();
         let count = move |db: &Tsdb| {
             let is_first = |shard| {
                 place.as_ref().is_some_and(|(cluster, node)| {
@@ -148,15 +157,12 @@ impl Census {
                 })
             };
             // A stand-in is never told what has ended while it was none.
-            let is_own = |shard| {
-                is_first(shard)
-                    || place.as_ref().is_none_or(|(cluster, node)| {
-                        cluster
-                            .replicas
-                            .map()
-                            .owners(shard)
-                            .any(|owner| owner == *node)
-                    })
+            let is_own = |shard| match &place {
+                Some((cluster, node)) => {
+                    is_first(shard)
+                        || (cluster.replicas.map().owners(shard)).any(|owner| owner == *node)
+                }
+                None => saved_shards.contains(shard),
             };
             let counted = file.map(|file| by_team(db, &file, &targets, &is_own, now));
             limiter
