@@ -36,7 +36,7 @@ impl Failures {
         Failure { _listed: listed }
     }
 
-    /// Returns the distinct failures. The mechanisms take turns, so that many failures of one hide no other.
+    /// Returns the distinct failures, picked round-robin by mechanism, so that one mechanism cannot fill the list.
     pub(crate) fn list(&self) -> DiscoveryFailuresResponse {
         let all = Vec::from_iter(self.0.lock().iter().filter_map(Weak::upgrade));
         let distinct = BTreeSet::from_iter(all.iter().map(|one| (&one.mechanism, &one.error)));

@@ -22,7 +22,7 @@ use tracing::error;
 use super::{ends::Ends, job::Job, plan::Plan, target::scrape_target};
 use crate::{scrape::Scraping, storage::target_change::TargetChange, targets::TargetState};
 
-/// How often the last scrape of a moved target is checked for its end, which an ingester that leaves is waiting for.
+/// How often to check whether the last scrape of a moved target has finished. A leaving ingester waits for that.
 const LAST_SCRAPE_POLL: Duration = Duration::from_millis(100);
 
 /// The scrape jobs by name.

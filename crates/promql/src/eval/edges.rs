@@ -3,13 +3,13 @@ use model::Timestamp;
 
 use super::grid::count_until;
 
-/// The number of bits after the binary point of a position among the samples.
+/// The fractional bits of `guess` and `samples_per_step`, which are fixed-point numbers.
 const FRACTION: u32 = 32;
 
 /// Moves an edge along ascending samples, by the same time at each step.
 ///
-/// Samples are nearly evenly spaced, so the position of the edge is guessed, and corrected by two comparisons. In a search, each step would
-/// wait for the result of the one before.
+/// Samples are nearly evenly spaced, so the index of the edge is estimated and then corrected by two comparisons. The estimate does not depend
+/// on the previous step's comparisons, so the CPU can overlap steps, which it cannot in a linear search.
 pub(super) struct Edge<'s, S, F> {
     samples: &'s [S],
     at: F,
@@ -18,7 +18,7 @@ pub(super) struct Edge<'s, S, F> {
     stride: i64,
     /// The result of the last step.
     n: usize,
-    /// The position of the first of four samples among which the next edge is expected.
+    /// The index of the first of four samples among which the next edge is expected.
     guess: u64,
     samples_per_step: u64,
 }

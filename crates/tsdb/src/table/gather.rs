@@ -49,7 +49,7 @@ impl RowMapping {
         }
     }
 
-    /// Returns the runs of those of `n_rows` rows that have a merged row whose entry of `marks` is not set.
+    /// Returns the ranges of rows below `n_rows` that map to a merged row which is not set in `marks`.
     pub(super) fn unmarked(&self, n_rows: u32, marks: &[bool]) -> Vec<Range<u32>> {
         let mut runs: Vec<Range<u32>> = Vec::new();
         if let Self::Run(run) = self

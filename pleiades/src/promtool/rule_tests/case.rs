@@ -188,7 +188,7 @@ fn value_of(written: SeriesValue) -> Option<Value> {
     }
 }
 
-/// Returns annotations for a comparison in which, as in promtool, an empty one differs from none.
+/// Converts annotations to labels and keeps empty values, since promtool distinguishes an empty annotation from a missing one.
 fn with_empty_values<'a>(annotations: impl Iterator<Item = (&'a str, &'a str)>) -> Labels {
     let sorted = BTreeMap::from_iter(annotations);
     Labels::from_sorted(sorted.iter().map(|(name, text)| (*name, *text)))

@@ -45,7 +45,7 @@ struct Intervals {
 }
 
 impl Intervals {
-    /// Returns the intervals of the window from `start` to `end`, which contains all `floats`, if these are two or more.
+    /// Returns the intervals of the window from `start` to `end`, or `None` for fewer than two `floats`. All `floats` must lie in the window.
     #[inline(always)]
     fn new(floats: &[Sample], n_omitted: usize, (start, end): (i64, i64)) -> Option<Self> {
         let [first, .., last] = floats else {
@@ -87,8 +87,8 @@ impl Intervals {
     }
 }
 
-/// Returns false if a counter that rises from `first` by `change` was above zero as far back as any window extrapolates. That is less than
-/// 1.1 times the sampled duration.
+/// Returns true if a counter that rises from `first` by `change` may reach zero when extrapolated backwards. The extrapolation spans less than
+/// 1.1 times the sampled duration, so a counter with `first` above twice its `change` stays positive.
 #[inline(always)]
 fn may_reach_zero(kind: Extrapolation, first: f64, change: f64) -> bool {
     first <= 2.0 * change && change > 0.0 && first >= 0.0 && kind != Extrapolation::Delta

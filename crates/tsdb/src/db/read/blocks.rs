@@ -32,7 +32,7 @@ impl<'s> FurtherEntries<'s> {
         entry.ok().flatten().ok_or(MISSING_CHUNK)
     }
 
-    /// Returns `decoded`, unless the store has failed since the last call.
+    /// Returns the store's error if a [`get`](Self::get) has failed since the last call, and otherwise `decoded`.
     pub(super) fn unless_failed<T>(&self, decoded: Result<T, TsdbError>) -> Result<T, TsdbError> {
         (self.failure.take()).map_or(decoded, |error| Err(error.into()))
     }
@@ -205,7 +205,7 @@ impl StoreReader<'_> {
         Ok((columns, errors))
     }
 
-    /// Appends the columns of `wanted` that the chunks `numbers` contain, and returns the errors of the damaged ones.
+    /// Decodes the `wanted` columns of the given chunks into `columns`. Returns an error for each corrupt chunk.
     pub(super) fn decode_chunks(
         &self,
         block: &StoredBlock,
