@@ -239,8 +239,21 @@ def history(metric: str, start: int) -> str:
     return "history.om"
 
 
-def import_history(metric: str, start: int) -> None:
-    print(pleiades("import", "--http.config.file=client.yml", f"--url=http://{HTTP['querier-0']}", history(metric, start)), end="")
+def containers(start: int) -> str:
+    """Like `history`, for six metrics of three containers that have times of their own."""
+    lines = [
+        f'moved_in_{metric}{{job="node",instance="a",id="{i}"}} '
+        f"{n * n % 89 + metric * n} {start + n * 60 + (n * n + 1) * (i + 7) % 4999 / 1000:.3f}\n"
+        for metric in range(6)
+        for i in range(3)
+        for n in range(240)
+    ]
+    Path("history.om").write_text("".join(lines) + "# EOF\n")
+    return "history.om"
+
+
+def import_history(file: str) -> None:
+    print(pleiades("import", "--http.config.file=client.yml", f"--url=http://{HTTP['querier-0']}", file), end="")
 
 
 def answers(end: int) -> list[dict[str, Any]]:
@@ -285,7 +298,7 @@ def record() -> None:
 
     with cluster(SEALED_RUN_AGE, signal.SIGTERM):
         push_for(40)
-        import_history("moved_in_and_sealed", int(now()) - 86_400)
+        import_history(history("moved_in_and_sealed", int(now()) - 86_400))
 
     # The samples of the first run go into blocks. More than 64 commits make the discoverers write a snapshot.
     with cluster(FIRST_RUN_AGE, signal.SIGTERM):
@@ -308,7 +321,8 @@ def record() -> None:
         if not Receiver.n_accepted:
             sys.exit("the queue has sent nothing")
         Receiver.is_failing, failing_since = True, math.ceil(now())
-        import_history("moved_in", int(now()) - 6 * 3600)
+        import_history(history("moved_in", int(now()) - 6 * 3600))
+        import_history(containers(int(now()) - 6 * 3600))
         delete("second")
         Path("prometheus.yml").write_text("".join(config.splitlines(keepends=True)[:-1]))
         call("querier-0", "/-/reload", b"")

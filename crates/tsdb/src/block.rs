@@ -4,6 +4,9 @@
 //! under a key of its own, so that a query reads only the chunks it needs. A block with a single chunk stores it in the
 //! head.
 //!
+//! A block of one timeline among many has only a series or two of each metric. It is **striped**: its chunks are small, and the store keeps
+//! those with the same number together for all blocks of the group. A query then reads its metric of each timeline, and few others.
+//!
 //! Only compacted blocks trade time for space, by entropy coding and columns that are relative to their neighbor
 //! (`crates/tsdb/src/block/chain.rs`). Segments and gRPC use encodings that are faster to read.
 mod builder;
@@ -44,7 +47,7 @@ use crate::{
 const MAX_ROWS: usize = 1 << 16;
 /// The number of samples that a read of a whole block decodes at once.
 const SAMPLES_PER_BATCH: usize = 1 << 20;
-/// The number of columns in a chunk, except in sealed blocks.
+/// The number of columns in a chunk, except in sealed and striped blocks.
 pub(crate) const CHUNK: usize = 48;
 
 /// Fewer values with explicit timestamps are decoded at once: their timestamps take as much memory, and short messages need them so.
@@ -54,6 +57,8 @@ const MIN_ENCODED_WITH_TIMES: usize = 64;
 const INLINE: u8 = 1;
 /// Some samples have explicit timestamps.
 const EXPLICIT_TIMES: u8 = 2;
+/// The block is striped, and the number of columns in a chunk follows the ordinals.
+const STRIPED: u8 = 4;
 
 /// The samples of a column have the times of their rows.
 const TIMES_OWN: u8 = 0;
@@ -96,12 +101,16 @@ fn open(sealed: &[u8]) -> Result<(Compression, Reader<'_>), DecodeError> {
 pub(crate) struct BlockHead {
     /// Ascending by slot. Empty in a sealed block until [`Self::unpack`].
     pub(crate) rows: Vec<RowHeader>,
-    /// The ordinals of the columns, in the order of the columns; each [`Self::chunk_len`] of them are a chunk.
+    /// The ordinals of the columns, in the order of the columns; each `chunk_len` of them are a chunk.
     pub(crate) ordinals: Arc<[u32]>,
     /// From the earliest to the latest time of any row or sample.
     pub(crate) bounds: TimeRange,
     pub(crate) compression: Compression,
     pub(crate) sealed: Option<Arc<SealedHead>>,
+    /// The stored head of a striped block, which takes a tenth of the memory of [`Self::rows`].
+    pub(crate) striped: Option<Arc<[u8]>>,
+    /// The number of columns in a chunk.
+    chunk_len: usize,
     inline: Option<Vec<u8>>,
     /// The rows whose values are read. Columns with explicit timestamps are read whole.
     window: Range<usize>,
@@ -117,6 +126,7 @@ pub(crate) struct EncodedBlock {
     pub(crate) chunks: Vec<Vec<u8>>,
     /// The summaries of those chunks of a sealed block that have one, by the number of the chunk.
     pub(crate) summaries: Vec<(u16, Vec<u8>)>,
+    pub(crate) is_striped: bool,
 }
 
 impl BlockHead {
@@ -150,6 +160,12 @@ impl BlockHead {
             }
             _ => (rows.headers_in(0..n_rows), None),
         };
+        let is_striped = flags & STRIPED != 0;
+        let chunk_len = match &sealed {
+            Some(sealed) => sealed.chunk_len,
+            None if is_striped => reader.count(CHUNK)?.max(1),
+            None => CHUNK,
+        };
         let inline = match flags & INLINE {
             0 => {
                 reader.finish()?;
@@ -165,6 +181,8 @@ impl BlockHead {
             bounds,
             compression,
             sealed,
+            striped: is_striped.then(|| head.into()),
+            chunk_len,
             inline,
         })
     }
@@ -179,6 +197,8 @@ impl BlockHead {
             bounds: TimeRange::ALL,
             compression: Compression::Small,
             sealed: None,
+            striped: None,
+            chunk_len: CHUNK,
             inline: None,
         }
     }
@@ -225,13 +245,6 @@ impl BlockHead {
         }
     }
 
-    /// Returns the number of columns in a chunk.
-    fn chunk_len(&self) -> usize {
-        self.sealed
-            .as_ref()
-            .map_or(CHUNK, |sealed| sealed.chunk_len)
-    }
-
     /// Restricts reading to the rows for which `is_in` returns true where possible, and leaves values encoded.
     pub(crate) fn narrow(&mut self, is_in: impl Fn(&RowHeader) -> bool) {
         let first = self.rows.iter().position(&is_in).unwrap_or(0);
@@ -269,13 +282,13 @@ impl BlockHead {
         if self.is_inline() {
             0
         } else {
-            self.ordinals.len().div_ceil(self.chunk_len()) as u16
+            self.ordinals.len().div_ceil(self.chunk_len) as u16
         }
     }
 
     /// Returns the numbers of the chunks that have a column of `wanted`.
     pub(crate) fn chunks_with(&self, wanted: &OrdinalSet) -> Vec<u16> {
-        let chunks = self.ordinals.chunks(self.chunk_len()).zip(0..);
+        let chunks = self.ordinals.chunks(self.chunk_len).zip(0..);
         chunks
             .filter(|(ordinals, _)| ordinals.iter().any(|o| wanted.contains(*o)))
             .map(|(_, number)| number)
@@ -284,13 +297,13 @@ impl BlockHead {
 
     /// Returns the ordinals of the columns in the chunk `number`.
     pub(crate) fn chunk_ordinals(&self, number: u16) -> &[u32] {
-        let mut chunks = self.ordinals.chunks(self.chunk_len());
+        let mut chunks = self.ordinals.chunks(self.chunk_len);
         chunks.nth(number.into()).unwrap_or_default()
     }
 
     /// Divides the ordinals into batches of whole chunks, which are small enough to be decoded at once.
     pub(crate) fn batches(&self) -> impl Iterator<Item = RoaringBitmap> {
-        let n_columns = (SAMPLES_PER_BATCH / self.n_rows()).next_multiple_of(self.chunk_len());
+        let n_columns = (SAMPLES_PER_BATCH / self.n_rows()).next_multiple_of(self.chunk_len);
         self.ordinals
             .chunks(n_columns)
             .map(RoaringBitmap::from_iter)

@@ -53,6 +53,7 @@ test_each_release!("cluster.tar.xz", assert_cluster_continues, {
     a_cluster_of_format_6_continues: "format-6",
     a_cluster_of_format_6_with_digests_continues: "format-6-digests",
     a_cluster_of_a5370d95_continues: "a5370d95",
+    a_cluster_of_format_7_continues: "format-7",
 });
 
 /// Waits until no other test, in any process, uses the host of the cluster in `dir`. Dropping the result frees the host.

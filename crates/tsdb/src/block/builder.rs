@@ -2,8 +2,8 @@
 use model::{GroupKey, RowHeader, TimeRange, Timestamp};
 
 use super::{
-    CHUNK, Compression, EXPLICIT_TIMES, EXTRAS, EncodedBlock, INLINE, PackedRows, SealedHead,
-    TIMES_OWN, TIMES_SAME, chain,
+    CHUNK, Compression, EXPLICIT_TIMES, EXTRAS, EncodedBlock, INLINE, PackedRows, STRIPED,
+    SealedHead, TIMES_OWN, TIMES_SAME, chain,
     explicit_times::{self, Lenders},
     summary::Summarizer,
 };
@@ -13,6 +13,12 @@ use crate::{
     table::Column,
 };
 
+/// A striped block has about this many chunks, with at least this many columns. Each chunk costs a key and a checksum.
+const N_STRIPES: usize = 10;
+const MIN_STRIPE_LEN: usize = 4;
+/// A block with fewer rows is not striped, since the keys of its chunks would outweigh their samples.
+const MIN_STRIPED_ROWS: usize = if cfg!(test) { 2 } else { 64 };
+
 /// Encodes columns chunk by chunk, so that a large block need not be in memory as a whole.
 #[derive(Debug)]
 pub(crate) struct BlockBuilder {
@@ -21,6 +27,8 @@ pub(crate) struct BlockBuilder {
     ordinals: Vec<i64>,
     bounds: TimeRange,
     has_explicit_times: bool,
+    /// The number of columns in a chunk, if the block is striped.
+    stripe_len: Option<usize>,
     chunks: Vec<Vec<u8>>,
     pending: Vec<Column>,
     lenders: Lenders,
@@ -56,10 +64,26 @@ impl BlockBuilder {
             compression,
             ordinals: Vec::new(),
             has_explicit_times: false,
+            stripe_len: None,
             chunks: Vec::new(),
             pending: Vec::new(),
             lenders: Lenders::default(),
             sealing: None,
+        }
+    }
+
+    /// Begins an unsealed block with at most `n_columns` columns, which are one of `n_timelines`.
+    pub(crate) fn of_timeline(
+        rows: Vec<RowHeader>,
+        compression: Compression,
+        n_columns: usize,
+        n_timelines: usize,
+    ) -> Self {
+        let is_striped = n_timelines > 1 && rows.len() >= MIN_STRIPED_ROWS;
+        let stripe_len = n_columns.div_ceil(N_STRIPES).clamp(MIN_STRIPE_LEN, CHUNK);
+        Self {
+            stripe_len: is_striped.then_some(stripe_len),
+            ..Self::new(rows, compression)
         }
     }
 
@@ -110,7 +134,8 @@ impl BlockBuilder {
 
     /// Returns the number of columns that fill a chunk.
     pub(crate) fn chunk_len(&self) -> usize {
-        self.sealing.as_ref().map_or(CHUNK, |s| s.head.chunk_len)
+        let sealed = self.sealing.as_ref().map(|sealing| sealing.head.chunk_len);
+        sealed.or(self.stripe_len).unwrap_or(CHUNK)
     }
 
     /// Returns the chunk of `columns` and its summary. The head does not list them, and they depend on no other chunk.
@@ -176,9 +201,12 @@ impl BlockBuilder {
         if !inline && !self.pending.is_empty() {
             self.finish_chunk();
         }
+        let stripe_len = self.stripe_len.filter(|_| !inline);
         let mut dst = vec![
             self.compression as u8,
-            u8::from(inline) * INLINE + u8::from(self.has_explicit_times) * EXPLICIT_TIMES,
+            u8::from(inline) * INLINE
+                + u8::from(self.has_explicit_times) * EXPLICIT_TIMES
+                + u8::from(stripe_len.is_some()) * STRIPED,
         ];
         PackedRows::pack(&self.rows).encode(&mut dst);
         if self.has_explicit_times {
@@ -192,6 +220,9 @@ impl BlockBuilder {
         if let Some(sealing) = &self.sealing {
             sealing.head.encode(&mut dst, &sealing.lifetimes);
         }
+        if let Some(stripe_len) = stripe_len {
+            put_uvarint(&mut dst, stripe_len as u64);
+        }
         if inline {
             put_columns(&mut dst, &self.pending, &self.rows, self.compression, None);
         }
@@ -199,6 +230,7 @@ impl BlockBuilder {
             head: seal(dst),
             chunks: self.chunks,
             summaries: self.sealing.map(|s| s.summaries).unwrap_or_default(),
+            is_striped: stripe_len.is_some(),
         };
         (self.bounds.end(), encoded)
     }

@@ -186,7 +186,7 @@ proptest! {
     fn any_bytes_decode_or_fail_without_panic(mut body: Vec<u8>, columns in columns(3), at: prop::sample::Index, byte: u8) {
         let all = RoaringBitmap::from_iter(0..200);
         body.insert(0, Compression::Small as u8);
-        let mut corrupt = EncodedBlock { head: seal(body), chunks: Vec::new(), summaries: Vec::new() };
+        let mut corrupt = EncodedBlock { head: seal(body), chunks: Vec::new(), summaries: Vec::new(), is_striped: false };
         let _ = read(&corrupt, &all);
         // Changes one byte of a block and corrects its checksum.
         let whole = block(&[row(0, 0), row(1, 1), row(2, 1)], &columns);

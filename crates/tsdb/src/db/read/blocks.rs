@@ -11,7 +11,7 @@ use crate::{
     codec::DecodeError,
     db::state::{
         damage::{MISSING_CHUNK, unless_corrupt},
-        stored_block::{BlockId, CHUNK, HEAD, StoredBlock},
+        stored_block::{BlockId, HEAD, StoredBlock},
     },
     error::TsdbError,
     keys::{DATA, FamilyKind, Key, KeyParts},
@@ -213,9 +213,9 @@ impl StoreReader<'_> {
         wanted: &OrdinalSet,
         columns: &mut Vec<Column>,
     ) -> Result<Vec<TsdbError>, TsdbError> {
-        let StoredBlock { family, id, head } = block;
+        let StoredBlock { family, head, .. } = block;
         let entries = self.entries(family);
-        let load = |lender| head.encoded_columns(entries.get(&id.key(CHUNK).u16(lender).bytes())?);
+        let load = |lender| head.encoded_columns(entries.get(&block.chunk_key(lender))?);
         // The chunks of a block mostly borrow from the same few.
         let (mut times, mut errors) = (TimesReader::new(&load), Vec::new());
         for &number in numbers {
@@ -241,10 +241,13 @@ impl StoreReader<'_> {
         number: u16,
         decode: impl FnOnce(&[u8]) -> Result<T, DecodeError>,
     ) -> Result<T, TsdbError> {
-        let StoredBlock { family, id, .. } = block;
-        let chunk = self
-            .get_borrowed(family, &id.key(CHUNK).u16(number).bytes())?
-            .ok_or(MISSING_CHUNK);
+        let (StoredBlock { family, id, head }, key) = (block, block.chunk_key(number));
+        // Maintenance, too, needs the cache for stripes: the store reads those of a dozen blocks at once.
+        let chunk = match head.striped {
+            Some(_) => self.db.store.get_borrowed(family, &key)?,
+            None => self.get_borrowed(family, &key)?,
+        };
+        let chunk = chunk.ok_or(MISSING_CHUNK);
         chunk.and_then(|chunk| decode(&chunk)).map_err(|source| {
             TsdbError::corrupt(
                 family,
@@ -257,15 +260,16 @@ impl StoreReader<'_> {
     /// Returns a block as it is stored. A chunk that the store cannot read is empty.
     pub(crate) fn copy(&self, block: &StoredBlock) -> Result<EncodedBlock, TsdbError> {
         let StoredBlock { family, id, head } = block;
-        let read = |key: Key| {
-            unless_corrupt(self.get(family, &key.bytes()))
+        let read = |key: Vec<u8>| {
+            unless_corrupt(self.get(family, &key))
                 .map(|read| read.ok().flatten().unwrap_or_default())
         };
-        let chunks = (0..head.n_chunks()).map(|number| read(id.key(CHUNK).u16(number)));
+        let chunks = (0..head.n_chunks()).map(|number| read(block.chunk_key(number)));
         Ok(EncodedBlock {
-            head: read(id.key(HEAD))?,
+            head: read(id.key(HEAD).bytes())?,
             chunks: chunks.collect::<Result<_, _>>()?,
             summaries: Vec::new(),
+            is_striped: head.striped.is_some(),
         })
     }
 }

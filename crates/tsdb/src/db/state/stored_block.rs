@@ -22,6 +22,8 @@ const SUMMARY: u8 = 2;
 pub(crate) const LABELS: u8 = 3;
 /// The part with the digests of received blocks.
 const DIGEST: u8 = 4;
+/// The part with the chunks of striped blocks.
+const STRIPE: u8 = 5;
 const DIGEST_VERSION: u8 = 1;
 
 /// The identity of a block within its family.
@@ -38,12 +40,24 @@ pub(crate) struct BlockId {
 
 impl BlockId {
     pub(crate) fn key(self, part: u8) -> Key {
-        Key::tag(DATA)
-            .group(self.group)
-            .byte(part)
+        self.after(Key::tag(DATA).group(self.group).byte(part))
+    }
+
+    fn after(self, prefix: Key) -> Key {
+        prefix
             .time(self.end)
             .dictionary(self.dictionary)
             .time(Timestamp::from_millis(self.position))
+    }
+
+    /// Returns the key of the chunk `number`. The chunks of striped blocks sort by their number first.
+    pub(crate) fn chunk_key(self, number: u16, is_striped: bool) -> Vec<u8> {
+        if is_striped {
+            let stripe = Key::tag(DATA).group(self.group).byte(STRIPE).u16(number);
+            self.after(stripe).bytes()
+        } else {
+            self.key(CHUNK).u16(number).bytes()
+        }
     }
 
     pub(crate) fn from_key(key: &[u8]) -> Option<Self> {
@@ -91,7 +105,7 @@ impl BlockId {
     /// Returns the entries of the block, the head first.
     pub(crate) fn entries(self, block: EncodedBlock) -> impl Iterator<Item = Entry> {
         let chunks = block.chunks.into_iter().zip(0u16..);
-        let chunks = chunks.map(move |(chunk, i)| (self.key(CHUNK).u16(i).bytes(), chunk));
+        let chunks = chunks.map(move |(chunk, i)| (self.chunk_key(i, block.is_striped), chunk));
         let summaries = block.summaries.into_iter();
         let summaries = summaries.map(move |(i, summary)| (self.summary_key(i), summary));
         let head = std::iter::once((self.key(HEAD).bytes(), block.head));
@@ -106,7 +120,7 @@ impl BlockId {
         columns: Vec<Column>,
     ) -> Entry {
         if let Some(number) = chunk {
-            let key = self.key(CHUNK).u16(number).bytes();
+            let key = self.chunk_key(number, head.striped.is_some());
             return (key, head.encode_chunk(&columns));
         }
         let mut builder = BlockBuilder::new(head.rows.clone(), head.compression);
@@ -121,7 +135,7 @@ impl BlockId {
     pub(crate) fn delete(self, family: &str, head: &BlockHead, batch: &mut Batch) {
         batch.delete(family, self.key(HEAD).bytes());
         for number in 0..head.n_chunks() {
-            batch.delete(family, self.key(CHUNK).u16(number).bytes());
+            batch.delete(family, self.chunk_key(number, head.striped.is_some()));
             if head.sealed.is_some() {
                 batch.delete(family, self.summary_key(number));
             }
@@ -162,13 +176,26 @@ impl StoredBlock {
         let (key, value) = entry?;
         let id = BlockId::from_key(&key)
             .ok_or_else(|| TsdbError::corrupt(family, "a block's key", TRUNCATED))?;
-        let head = BlockHead::decode(&value)
+        Self::with_head(family, id, &value)
+    }
+
+    /// Decodes the stored `head` of the block `id`.
+    pub(crate) fn with_head(
+        family: &Arc<str>,
+        id: BlockId,
+        head: &[u8],
+    ) -> Result<Self, TsdbError> {
+        let head = BlockHead::decode(head)
             .map_err(|source| TsdbError::corrupt(family, id.description(), source))?;
         Ok(Self {
             family: Arc::clone(family),
             id,
             head,
         })
+    }
+
+    pub(crate) fn chunk_key(&self, number: u16) -> Vec<u8> {
+        self.id.chunk_key(number, self.head.striped.is_some())
     }
 
     pub(crate) fn ordinals(&self) -> RoaringBitmap {

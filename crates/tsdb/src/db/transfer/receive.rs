@@ -340,13 +340,21 @@ impl Tsdb {
             .then(|| timelines::find(rows, columns.iter().map(|one| one.column)));
         let (mut blocks, compression) = (Vec::new(), self.compression(day));
         match found.flatten() {
-            None => blocks = build_blocks(*group, rows, new, &columns, compression),
+            None => blocks = build_blocks(*group, rows, new, &columns, compression, 1),
             Some(all) => {
+                let n_timelines = all.len();
                 for Timeline { series, slots } in all {
                     let mut own = timelines::rows_of(rows, &slots);
                     own.retain(|row| is_new(*row as u32));
                     let columns: Vec<_> = series.into_iter().map(|i| columns[i]).collect();
-                    blocks.extend(build_blocks(*group, rows, &own, &columns, compression));
+                    blocks.extend(build_blocks(
+                        *group,
+                        rows,
+                        &own,
+                        &columns,
+                        compression,
+                        n_timelines,
+                    ));
                 }
             }
         }

@@ -290,18 +290,15 @@ impl Tsdb {
         if !is_pushed {
             return Ok((present, vec![builder]));
         }
-        let build = |timeline: Table| {
-            let mut builder = BlockBuilder::new(timeline.rows, Compression::Small);
-            timeline
-                .columns
-                .into_iter()
-                .for_each(|column| builder.push(column));
+        let timelines = timelines::split(page);
+        let n_timelines = timelines.len();
+        let build = |Table { rows, columns, .. }| {
+            let mut builder =
+                BlockBuilder::of_timeline(rows, Compression::Small, columns.len(), n_timelines);
+            columns.into_iter().for_each(|column| builder.push(column));
             builder
         };
-        Ok((
-            present,
-            timelines::split(page).into_iter().map(build).collect(),
-        ))
+        Ok((present, timelines.into_iter().map(build).collect()))
     }
 }
 

@@ -11,7 +11,7 @@ use crate::{
         read::store_reader::ReadPurpose,
         state::{
             damage::unless_corrupt,
-            families::head_cache::{Heads, ListedBlock},
+            families::head_cache::{Heads, KeptHead, ListedBlock},
             stored_block::{CHUNK, HEAD, StoredBlock},
         },
     },
@@ -19,8 +19,8 @@ use crate::{
     keys::{DATA, FamilyKind, Key},
 };
 
-/// The size of the decoded heads that the list of a pushed group keeps. Those of many timelines are larger than their samples.
-const MAX_KEPT_BYTES: usize = if cfg!(test) { 1 << 10 } else { 512 << 10 };
+/// The size of the heads that the list of a pushed group keeps. Those of many timelines may be larger than their samples.
+const MAX_KEPT_BYTES: usize = if cfg!(test) { 1 << 10 } else { 768 << 10 };
 /// Looking for selected series in a block with more columns takes longer than it saves.
 const MAX_SEARCHED_COLUMNS: usize = 256;
 
@@ -70,27 +70,24 @@ impl<'r> Cursor<'r> {
         let ListedBlock {
             family, id, head, ..
         } = block;
-        if let Some(head) = head {
-            return Ok(Some(StoredBlock {
-                family,
-                id,
-                head: Arc::unwrap_or_clone(head),
-            }));
-        }
-        let key = id.key(HEAD).bytes();
-        let entry = self
-            .reader
-            .get(&family, &key)
-            .map(|head| (key, head.unwrap_or_default()));
+        let decoded = match head {
+            Some(KeptHead::Decoded(head)) => {
+                let head = Arc::unwrap_or_clone(head);
+                return Ok(Some(StoredBlock { family, id, head }));
+            }
+            Some(KeptHead::Stored(head)) => StoredBlock::with_head(&family, id, &head),
+            None => match self.reader.get(&family, &id.key(HEAD).bytes()) {
+                Ok(head) => StoredBlock::with_head(&family, id, &head.unwrap_or_default()),
+                Err(error) => Err(error.into()),
+            },
+        };
         let skip = |damage| {
             if self.reader.db.families.contains(&family) {
                 self.reader
                     .skip_rows(self.group, FamilyKind::range_of(&family), damage);
             }
         };
-        Ok(unless_corrupt(StoredBlock::decode(&family, entry))?
-            .map_err(skip)
-            .ok())
+        Ok(unless_corrupt(decoded)?.map_err(skip).ok())
     }
 
     fn list(self, family: &str) -> Result<Heads, TsdbError> {
@@ -108,8 +105,9 @@ impl<'r> Cursor<'r> {
         let mut scan = self.scan(family, last_start)?;
         let (mut blocks, mut first_kept, mut n_kept_bytes) = (Vec::new(), 0, 0);
         while let Some(block) = scan.next().transpose()? {
-            n_kept_bytes += block.head.n_bytes();
-            blocks.push(ListedBlock::from(block));
+            let block = ListedBlock::from(block);
+            n_kept_bytes += block.head.as_ref().map_or(0, KeptHead::n_bytes);
+            blocks.push(block);
             while n_kept_bytes > max_bytes {
                 n_kept_bytes -= blocks[first_kept]
                     .head

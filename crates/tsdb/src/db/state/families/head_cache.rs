@@ -35,7 +35,24 @@ pub(crate) struct ListedBlock {
     /// The digest of a sealed block.
     pub(crate) digest: Option<u64>,
     /// If this is not kept, it is read again.
-    pub(crate) head: Option<Arc<BlockHead>>,
+    pub(crate) head: Option<KeptHead>,
+}
+
+/// A head in a list.
+#[derive(Clone, Debug)]
+pub(crate) enum KeptHead {
+    Decoded(Arc<BlockHead>),
+    /// That of a striped block, as it is stored.
+    Stored(Arc<[u8]>),
+}
+
+impl KeptHead {
+    pub(crate) fn n_bytes(&self) -> usize {
+        match self {
+            Self::Decoded(head) => head.n_bytes(),
+            Self::Stored(bytes) => bytes.len(),
+        }
+    }
 }
 
 impl From<StoredBlock> for ListedBlock {
@@ -46,18 +63,21 @@ impl From<StoredBlock> for ListedBlock {
             slots: head.slots(),
             ordinals: Arc::clone(&head.ordinals),
             digest: head.sealed.as_ref().map(|sealed| sealed.digest),
-            head: Some(Arc::new(head)),
+            head: Some(match head.striped {
+                Some(stored) => KeptHead::Stored(stored),
+                None => KeptHead::Decoded(Arc::new(head)),
+            }),
         }
     }
 }
 
 impl ListedBlock {
     fn n_bytes(&self) -> usize {
-        size_of::<Self>()
-            + self
-                .head
-                .as_deref()
-                .map_or(size_of_val(&self.ordinals[..]), BlockHead::n_bytes)
+        let ordinals = match self.head {
+            Some(KeptHead::Decoded(_)) => 0,
+            _ => size_of_val(&self.ordinals[..]),
+        };
+        size_of::<Self>() + ordinals + self.head.as_ref().map_or(0, KeptHead::n_bytes)
     }
 }
 
@@ -112,7 +132,7 @@ impl HeadCache {
         Err(move |heads: &[ListedBlock]| {
             // Sealed heads are large, and would displace those that rules need.
             let heads = Vec::from_iter(heads.iter().map(|block| ListedBlock {
-                head: block.head.clone().filter(|head| head.sealed.is_none()),
+                head: block.head.clone().filter(|_| block.digest.is_none()),
                 ..block.clone()
             }));
             let n_bytes = heads.iter().map(ListedBlock::n_bytes).sum::<usize>();

@@ -2,9 +2,12 @@
 use model::Series;
 
 use super::*;
-use crate::db::read::store_reader::ReadPurpose;
+use crate::db::{read::store_reader::ReadPurpose, tests::delete};
 
-/// Returns three metrics of five containers with a sample every ten minutes. The last container lives for some hours of the evening.
+/// More than fit into one chunk of a striped block.
+const N_METRICS: usize = 6;
+
+/// Returns the metrics of five containers with a sample every ten minutes. The last container lives for some hours of the evening.
 fn containers() -> Vec<Series> {
     let series = |(metric, container): (i64, i64)| {
         let scrapes = if container == 4 { 108..132 } else { 0..144 };
@@ -19,10 +22,14 @@ fn containers() -> Vec<Series> {
             .with("id", &container.to_string());
         Series::from_samples(labels, scrapes.map(sample).collect())
     };
-    (0..15).map(|i| (i / 5, i % 5)).map(series).collect()
+    (0..5 * N_METRICS as i64)
+        .map(|i| (i / 5, i % 5))
+        .map(series)
+        .collect()
 }
 
-/// Checks that each block in the families of `kind` has the three series of a container in all its rows, and that reads find all samples.
+/// Checks that each block in the families of `kind` has the series of a container in all its rows, that only compacted ones are striped,
+/// and that reads find all samples.
 fn check(db: &Tsdb, kind: &str) {
     let mut expected = Samples::new();
     for Series {
@@ -54,8 +61,9 @@ fn check(db: &Tsdb, kind: &str) {
             .blocks(family, GroupKey::for_pushed(&pod("node")))
             .unwrap()
         {
-            assert_eq!(block.head.ordinals.len(), 3, "{family}");
-            n_cells += 3 * block.head.rows.len();
+            assert_eq!(block.head.ordinals.len(), N_METRICS, "{family}");
+            assert_eq!(block.head.striped.is_some(), kind == "blocks", "{family}");
+            n_cells += N_METRICS * block.head.rows.len();
         }
     }
     assert_eq!(n_cells, expected.len(), "{kind}");
@@ -84,7 +92,8 @@ fn check(db: &Tsdb, kind: &str) {
                     .iter()
                     .all(|series| series.rows.len() == slice.rows.len())
             };
-            assert!(slices.iter().all(is_dense), "{kind}");
+            // The metrics of a container fill enough of the common rows to share them.
+            assert!(matchers.is_empty() || slices.iter().all(is_dense), "{kind}");
             assert_eq!(samples(slices), wanted, "{kind}");
         }
     }
@@ -121,4 +130,59 @@ fn imported_and_copied_series_are_stored_by_timeline() {
     check(&copy, "blocks");
     copy.compact(at(2 * DAY)).unwrap();
     check(&copy, "sealed");
+}
+
+#[test]
+fn the_chunks_of_a_metric_lie_together_for_all_timelines() {
+    let db = open_with(&MemoryStore::new(), None, DAY);
+    db.store_history(containers()).unwrap();
+    let reader = db.reader(ReadPurpose::Maintenance);
+    let blocks = reader.blocks("blocks-0", GroupKey::for_pushed(&pod("node")));
+    let mut chunks = BTreeMap::new();
+    for block in blocks.unwrap() {
+        chunks.extend((0..block.head.n_chunks()).map(|number| (block.chunk_key(number), number)));
+    }
+    assert_eq!(chunks.len(), 2 * (4 * 12 + 2));
+    assert!(chunks.values().is_sorted());
+}
+
+#[test]
+fn a_deletion_is_cleaned_from_striped_blocks() {
+    let db = open_with(&MemoryStore::new(), None, DAY);
+    db.store_history(containers()).unwrap();
+    let (mut expected, times) = (all(&db), range(HOUR, 5 * HOUR));
+    expected
+        .retain(|(_, labels, time), _| labels.metric_name() != "m5" || !times.contains(at(*time)));
+    delete(&db, &[Matcher::equal("__name__", "m5")], times, DAY);
+    db.clean_tombstones().unwrap();
+    assert_eq!(all(&db), expected);
+    db.compact(at(2 * DAY)).unwrap();
+    assert_eq!((volumes(&db), all(&db)), (vec![(0, 1)], expected));
+    assert_eq!(db.verify().unwrap().problems, [""; 0]);
+}
+
+#[test]
+fn a_damaged_stripe_fails_only_the_queries_that_need_it() {
+    let db = open_with(&MemoryStore::new(), None, DAY);
+    db.store_history(containers()).unwrap();
+    let (reader, group) = (
+        db.reader(ReadPurpose::Maintenance),
+        GroupKey::for_pushed(&pod("node")),
+    );
+    let mut batch = Batch::new();
+    batch.put(
+        "blocks-0",
+        reader.blocks("blocks-0", group).unwrap()[0].chunk_key(1),
+        *b"damaged",
+    );
+    db.families.write(batch).unwrap();
+    let is_intact = |metric| {
+        let selected = db.select(&[Matcher::equal("__name__", metric)], range(0, DAY));
+        selected
+            .unwrap()
+            .pin()
+            .is_ok_and(|pinned| pinned.read(group).is_ok())
+    };
+    assert_eq!([is_intact("m0"), is_intact("m5")], [true, false]);
+    assert!(!db.verify().unwrap().problems.is_empty());
 }

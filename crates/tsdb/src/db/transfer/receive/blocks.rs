@@ -36,13 +36,14 @@ struct PendingBlock<'n> {
     digest: Option<u64>,
 }
 
-/// Returns the blocks of the `rows` with the indexes `new`. None of them spans two periods.
+/// Returns the blocks of the `rows` with the indexes `new`. None of them spans two periods. The `columns` are one of `n_timelines`.
 pub(super) fn build_blocks(
     group: GroupKey,
     rows: &[RowHeader],
     new: &[usize],
     columns: &[ReceivedColumn<'_>],
     compression: Compression,
+    n_timelines: usize,
 ) -> Vec<ReceivedBlock> {
     let period = |row: &usize| FamilyKind::Segments.span_at(rows[*row].slot);
     let parts = new
@@ -51,7 +52,12 @@ pub(super) fn build_blocks(
     let headers = |part: &[usize]| part.iter().map(|row| rows[*row]).collect();
     let mut blocks = Vec::from_iter(parts.map(|indexes| PendingBlock {
         indexes,
-        builder: BlockBuilder::new(headers(indexes), compression),
+        builder: BlockBuilder::of_timeline(
+            headers(indexes),
+            compression,
+            columns.len(),
+            n_timelines,
+        ),
         n_samples: 0,
         digest: group.is_pushed().then_some(0),
     }));

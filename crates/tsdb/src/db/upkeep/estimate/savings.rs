@@ -16,7 +16,7 @@ use crate::{
             store_reader::{ReadPurpose, StoreReader},
             volume::{LABELS_PER_CHUNK, labels_key},
         },
-        state::stored_block::{CHUNK, HEAD, StoredBlock},
+        state::stored_block::{HEAD, StoredBlock},
     },
     dictionary,
     error::TsdbError,
@@ -81,7 +81,7 @@ impl<'s> Savings<'s> {
                 (0..block.head.n_chunks()).map(|i| n_dropped(block.head.chunk_ordinals(i)));
             for (number, quota) in quota.divide(weights) {
                 let number = number as u16;
-                let keys = [id.key(CHUNK).u16(number).bytes(), id.summary_key(number)];
+                let keys = [block.chunk_key(number), id.summary_key(number)];
                 let of_chunk = if is_whole {
                     self.of_stored(&keys[0])? + self.of_stored(&keys[1])?
                 } else {
