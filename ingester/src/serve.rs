@@ -12,6 +12,7 @@ mod scrapes;
 mod selected;
 mod senders;
 mod service;
+mod sessions;
 mod stats;
 mod status;
 mod summarize;
@@ -133,7 +134,8 @@ pub(crate) fn start(
     let service = IngesterServer::new(Service(Arc::clone(serving)))
         .max_decoding_message_size(MAX_MESSAGE_BYTES)
         .max_encoding_message_size(MAX_MESSAGE_BYTES);
-    let pushdown = pushdown::server(serving);
+    let pushdown = pushdown::PushdownService::new(serving);
+    let sessions = sessions::server(Arc::clone(&pushdown));
     let scrapes = ScrapesServer::new(Service(Arc::clone(serving)))
         .max_decoding_message_size(MAX_MESSAGE_BYTES);
     let forwarding = v1::forwarding_server::ForwardingServer::new(forward::Service(Arc::clone(
@@ -150,12 +152,13 @@ pub(crate) fn start(
     let serving = Arc::clone(serving);
     let check_number = move |request| check_number(serving.node.id(), request);
     let scrapes = InterceptedService::new(scrapes, check_number.clone());
-    let pushdown = InterceptedService::new(pushdown, check_number.clone());
+    let pushdown = InterceptedService::new(pushdown.server(), check_number.clone());
     let forwarding = InterceptedService::new(forwarding, check_number.clone());
     let archive = archive.map(|archive| InterceptedService::new(archive, check_number.clone()));
     let service = InterceptedService::new(service, check_number);
     let mut routes = tonic::service::Routes::new(service)
         .add_service(pushdown)
+        .add_service(sessions)
         .add_service(scrapes)
         .add_service(senders)
         .add_service(forwarding)
@@ -166,19 +169,25 @@ pub(crate) fn start(
     tasks.spawn("grpc", |stop| serve_grpc(listener, routes, stop));
 }
 
-/// Rejects a request unless it is for the ingester `own`. Otherwise an answer from an empty disk would be taken for that of the lost one.
+/// Applies [`check_node`] to the metadata of `request`.
 fn check_number(own: NodeId, request: Request<()>) -> Result<Request<()>, Status> {
+    let named = request.metadata().get(NODE_KEY);
+    let named = named.and_then(|node| node.to_str().ok()?.parse().ok());
+    check_node(own, named.map(NodeId))?;
+    Ok(request)
+}
+
+/// Rejects a call unless it is for the ingester `own`. Otherwise an answer from an empty disk would be taken for that of the lost one.
+fn check_node(own: NodeId, named: Option<NodeId>) -> Result<(), Status> {
     if own == NodeId::default() {
         return Err(Status::unavailable("this ingester has not joined yet"));
     }
-    let named = request.metadata().get(NODE_KEY);
-    let named = named.and_then(|node| node.to_str().ok()?.parse().ok());
-    if named.is_some_and(|node| NodeId(node) != own) {
+    if named.is_some_and(|node| node != own) {
         return Err(Status::unavailable(
             "this ingester has joined again with another disk",
         ));
     }
-    Ok(request)
+    Ok(())
 }
 
 /// Returns true if `selector` has no regular expression that may take long to compile.

@@ -21,6 +21,7 @@ impl From<GroupSummary> for v1::GroupSummary {
             group: summary.group.0,
             n_series: summary.n_series,
             label_sets: summary.label_sets.into_iter().map(|hash| hash.0).collect(),
+            groupings: summary.groupings.into_iter().map(|hash| hash.0).collect(),
             instances: summary.instances.into_iter().map(|hash| hash.0).collect(),
             ..Self::default()
         };
@@ -49,6 +50,7 @@ impl From<v1::GroupSummary> for GroupSummary {
             group: GroupKey(message.group),
             n_series: message.n_series,
             label_sets: message.label_sets.into_iter().map(LabelSetHash).collect(),
+            groupings: message.groupings.into_iter().map(LabelSetHash).collect(),
             instances: message.instances.into_iter().map(InstanceHash).collect(),
             content: match (message.digest, message.running_digest) {
                 (Some(digest), _) => GroupContent::Digest(digest),

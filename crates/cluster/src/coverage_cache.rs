@@ -53,20 +53,19 @@ impl CoverageCache {
         }
     }
 
-    /// Returns the coverage that an answer with `metadata` names. Asks the ingester for it if it is new.
+    /// Returns the coverage that an answer with `versions` names. Asks the ingester for it if it is new.
     pub(crate) async fn of_answer(
         &self,
         address: &str,
-        metadata: &MetadataMap,
+        versions: v1::Versions,
         rpc: &mut IngesterRpc,
     ) -> Result<Arc<Coverage>, Status> {
-        let number = |key| metadata.get(key)?.to_str().ok()?.parse::<u64>().ok();
-        self.record_state(number(STATE_KEY).unwrap_or(0));
-        if let Some(millis) = number(UNREPLICATED_KEY) {
+        self.record_state(versions.state);
+        if let Some(millis) = versions.unreplicated_until_millis {
             let mut newest = self.unreplicated.lock();
-            *newest = newest.max(Some(Timestamp::from_millis(millis.cast_signed())));
+            *newest = newest.max(Some(Timestamp::from_millis(millis)));
         }
-        let Some(version) = number(COVERAGE_KEY) else {
+        let Some(version) = versions.coverage else {
             return Ok(Arc::default());
         };
         if let Some((known, coverage)) = self.coverages.lock().get(address)
@@ -82,5 +81,15 @@ impl CoverageCache {
         let newest = (version, Arc::clone(&coverage));
         self.coverages.lock().insert(address.to_owned(), newest);
         Ok(coverage)
+    }
+}
+
+/// Returns the versions in the `metadata` of an answer.
+pub(crate) fn versions_in(metadata: &MetadataMap) -> v1::Versions {
+    let number = |key| metadata.get(key)?.to_str().ok()?.parse::<u64>().ok();
+    v1::Versions {
+        coverage: number(COVERAGE_KEY),
+        state: number(STATE_KEY).unwrap_or(0),
+        unreplicated_until_millis: number(UNREPLICATED_KEY).map(u64::cast_signed),
     }
 }

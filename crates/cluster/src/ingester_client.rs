@@ -1,6 +1,7 @@
 //! A client of one ingester, in this process or in another.
 mod archive;
 mod samples;
+mod session;
 
 use std::sync::{
     Arc,
@@ -13,8 +14,8 @@ use proto::{DELETION_KEY, MAX_MESSAGE_BYTES, NODE_KEY, v1};
 use runtime::{Components, TracedChannel};
 use tonic::{Code, Request, Response, Status, Streaming};
 
-pub use self::archive::Listed;
-use crate::{CoverageCache, LocalIngester};
+pub use self::{archive::Listed, session::Sessions};
+use crate::{CoverageCache, LocalIngester, coverage_cache::versions_in};
 
 /// The generated gRPC client.
 pub type IngesterRpc = v1::ingester_client::IngesterClient<TracedChannel>;
@@ -32,6 +33,7 @@ pub struct IngesterClient {
     node: NodeId,
     address: String,
     coverages: CoverageCache,
+    sessions: Sessions,
     last_deletion: u64,
 }
 
@@ -68,6 +70,7 @@ impl IngesterClient {
     pub fn new(
         components: &Components,
         coverages: &CoverageCache,
+        sessions: &Sessions,
         node: NodeId,
         address: &str,
         last_deletion: u64,
@@ -82,6 +85,7 @@ impl IngesterClient {
             node,
             address: address.to_owned(),
             coverages: coverages.clone(),
+            sessions: sessions.clone(),
             last_deletion,
         })
     }
@@ -138,10 +142,13 @@ impl IngesterClient {
 
     /// Returns the coverage that was valid before the ingester read `answer`.
     async fn coverage_of<T>(&mut self, answer: &Response<T>) -> Result<Arc<Coverage>, Status> {
-        let metadata = answer.metadata();
+        self.coverage_at(versions_in(answer.metadata())).await
+    }
+
+    async fn coverage_at(&mut self, versions: v1::Versions) -> Result<Arc<Coverage>, Status> {
         let coverage = self
             .coverages
-            .of_answer(&self.address, metadata, &mut self.rpc);
+            .of_answer(&self.address, versions, &mut self.rpc);
         coverage.await
     }
 

@@ -3,7 +3,7 @@
 //! ```text
 //! SummaryRequest -> batches of summaries or of samples -> Pin::read -> batches of samples or of aggregates
 //! ```
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use futures::stream::BoxStream;
 use model::{Changes, Damage, GroupKey, GroupSlice, GroupSummary, SummaryOptions};
@@ -18,6 +18,8 @@ use crate::{ArchiveReport, ArchiveShare};
 pub struct SummaryRequest {
     /// The selections, and what the summaries of their groups contain. `None` asks for all intact samples instead.
     pub selections: Vec<(Selection, Option<SummaryOptions>)>,
+    /// The labels of [`GroupSummary::groupings`], for the indexes of the selections that need them.
+    pub grouping_labels: BTreeMap<usize, Vec<String>>,
     /// The memory that summaries and aggregations may take in the ingester, in bytes.
     pub max_memory: u64,
     /// Whether a ruler asks, whose queries have places and memory of their own.
@@ -50,9 +52,18 @@ pub enum ReadMode {
     Aggregated {
         /// The query.
         query: Aggregation,
-        /// The groups begin with bundles of these sizes. The groups of a bundle may have series in common, and are merged first.
-        bundle_sizes: Vec<u32>,
+        /// How the groups are aggregated.
+        division: Division,
     },
+}
+
+/// How the groups of an aggregation relate to each other and to the groups that are read elsewhere.
+#[derive(Clone, Debug, Default)]
+pub struct Division {
+    /// The groups begin with bundles of these sizes. The groups of a bundle may have series in common, and are merged first.
+    pub bundle_sizes: Vec<u32>,
+    /// Whether no other group has one of their [`GroupSummary::groupings`], so that the state is that of the outer aggregation.
+    pub is_nested: bool,
 }
 
 /// A part of an answer. The fields of all parts add up.
@@ -98,21 +109,24 @@ pub trait Pin: Send + Sync {
 
 impl From<&SummaryRequest> for v1::SummarizeRequest {
     fn from(request: &SummaryRequest) -> Self {
-        let message = |(selection, wanted): &(Selection, Option<SummaryOptions>)| {
-            let options = wanted.unwrap_or_default();
-            v1::summarize_request::Selection {
-                selector: Some(selection.matchers[..].into()),
-                range: Some(selection.range.into()),
-                with_instances: options.with_instances,
-                with_label_sets: options.with_label_sets,
-                with_running_digests: options.with_running_digests,
-                without_content: options.without_content,
-                with_samples: wanted.is_none(),
-                windows: selection.windows.map(Into::into),
-            }
-        };
+        let message =
+            |(index, (selection, wanted)): (usize, &(Selection, Option<SummaryOptions>))| {
+                let grouping_labels = request.grouping_labels.get(&index);
+                let options = wanted.unwrap_or_default();
+                v1::summarize_request::Selection {
+                    selector: Some(selection.matchers[..].into()),
+                    range: Some(selection.range.into()),
+                    with_instances: options.with_instances,
+                    with_label_sets: options.with_label_sets,
+                    grouping_labels: grouping_labels.cloned().unwrap_or_default(),
+                    with_running_digests: options.with_running_digests,
+                    without_content: options.without_content,
+                    with_samples: wanted.is_none(),
+                    windows: selection.windows.map(Into::into),
+                }
+            };
         Self {
-            selections: request.selections.iter().map(message).collect(),
+            selections: request.selections.iter().enumerate().map(message).collect(),
             accepts_encoded: true,
             max_memory: request.max_memory,
             has_priority: request.has_priority,
@@ -143,8 +157,17 @@ impl TryFrom<v1::SummarizeRequest> for SummaryRequest {
             };
             Ok((selection, (!message.with_samples).then_some(options)))
         };
+        let grouping_labels = request
+            .selections
+            .iter()
+            .map(|one| one.grouping_labels.clone());
+        let grouping_labels = grouping_labels
+            .enumerate()
+            .filter(|(_, names)| !names.is_empty());
+        let grouping_labels = grouping_labels.collect();
         let selections = request.selections.into_iter().map(selection);
         Ok(Self {
+            grouping_labels,
             selections: selections.collect::<Result<_, Status>>()?,
             max_memory: request.max_memory,
             has_priority: request.has_priority,

@@ -32,6 +32,8 @@ pub struct Groups<'g, R> {
     pub keys: &'g [GroupKey],
     /// The sizes of the bundles with which `keys` begins. The other groups stand alone.
     pub bundle_sizes: &'g [u32],
+    /// Whether to evaluate the [nested cut](Plan::nested_cut_of), since no other group has a series for one of its inner results.
+    pub is_nested: bool,
     /// Returns the number of series that the index lists for a selection and a group.
     pub n_series: &'g (dyn Fn(usize, GroupKey) -> u64 + Sync),
     /// Opens a group that stands alone, in a selection.
@@ -68,7 +70,13 @@ pub fn aggregate<'g, R>(
 where
     R: Fn(usize, GroupKey) -> Result<Parts<'g>, EvalError> + Sync,
 {
-    let cuts = plan.cuts_of(groups.selection);
+    let cuts = if groups.is_nested {
+        let nested = plan.nested_cut_of(groups.selection);
+        let (cut, _) = nested.ok_or(EvalError::Indivisible("it has no nested aggregation"))?;
+        vec![cut]
+    } else {
+        plan.cuts_of(groups.selection)
+    };
     let parts = parts(groups.keys.len(), groups.bundle_sizes)?;
     let side = |selection: usize| Side {
         selection,

@@ -16,6 +16,8 @@ pub struct GroupSummary {
     pub instances: Vec<InstanceHash>,
     /// Their label sets, if these were requested. Ingesters of 0.1.0 never list them.
     pub label_sets: Vec<LabelSetHash>,
+    /// The same with only the labels by which a nested aggregation groups them, if these were named. Ingesters of 0.2.0 never list them.
+    pub groupings: Vec<LabelSetHash>,
     /// The identity of their samples.
     pub content: GroupContent,
 }
@@ -51,8 +53,16 @@ pub struct LabelSetHash(pub u64);
 impl LabelSetHash {
     /// Hashes the labels whose names do not begin with two underscores.
     pub fn of(labels: &Labels) -> Self {
-        let texts = labels
-            .iter()
+        Self::of_pairs(labels.iter())
+    }
+
+    /// Like [`Self::of`], for only the labels with these `names`.
+    pub fn of_some(labels: &Labels, names: &[String]) -> Self {
+        Self::of_pairs((labels.iter()).filter(|(name, _)| names.iter().any(|other| other == name)))
+    }
+
+    fn of_pairs<'l>(pairs: impl Iterator<Item = (&'l str, &'l str)>) -> Self {
+        let texts = pairs
             .filter(|(name, _)| !name.starts_with("__"))
             .flat_map(|(name, value)| [name, value]);
         Self(texts.fold(0, |hash, text| xxh3_64_with_seed(text.as_bytes(), hash)))

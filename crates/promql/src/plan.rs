@@ -113,8 +113,8 @@ pub struct Plan {
     pub n_pattern_bytes: usize,
     /// The parts whose costs can be measured, each before those inside it. Empty unless the options ask for them.
     pub parts: Vec<Part>,
-    /// The operators that can be evaluated where their series are stored. Range functions and joins come last, so that earlier releases give the
-    /// others the same numbers.
+    /// The operators that can be evaluated where their series are stored. Range functions, joins and nested aggregations come last, so that
+    /// earlier releases give the others the same numbers.
     pub cuts: Vec<Cut>,
     /// True if the result at a step depends only on samples up to that step, and not on the range of the query.
     pub has_independent_steps: bool,
@@ -189,7 +189,9 @@ pub fn plan(expr: &Expr, steps: Steps, options: &QueryOptions) -> Result<Plan, E
         options: *options,
         root,
     };
-    Ok(plan.with_joins(planner.join_cuts))
+    Ok(plan
+        .with_joins(planner.join_cuts)
+        .with_nested(planner.nested_cuts))
 }
 
 #[cfg(test)]

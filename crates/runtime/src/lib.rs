@@ -57,4 +57,4 @@ pub use server::serve_grpc;
 pub use tasks::{TaskError, Tasks};
 pub use telemetry::{LogFormat, Telemetry, TelemetrySettings, TraceSink, set_trace_sink};
 pub use tls::{CertificateError, CertificateFiles, ClusterTlsArgs, MutualTls, TlsArgsError};
-pub use trace::parent_of;
+pub use trace::{is_traced, parent_of};

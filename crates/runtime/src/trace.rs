@@ -1,5 +1,8 @@
 //! Passes the trace context with gRPC calls, as W3C headers in their metadata.
-use opentelemetry::propagation::{Extractor, Injector};
+use opentelemetry::{
+    propagation::{Extractor, Injector},
+    trace::TraceContextExt as _,
+};
 use tonic::{
     Request, Status,
     metadata::{MetadataKey, MetadataMap},
@@ -19,6 +22,12 @@ impl Interceptor for Inject {
         });
         Ok(request)
     }
+}
+
+/// Returns true if the current span is part of a trace that is recorded.
+pub fn is_traced() -> bool {
+    let context = tracing::Span::current().context();
+    context.span().span_context().is_sampled()
 }
 
 /// Makes `span` a child of the span in `headers`, if they have one.

@@ -56,7 +56,7 @@ pub(super) async fn summarize<M: Send + 'static>(
         }];
         for (index, (_, options)) in request.selections.iter().enumerate() {
             batches.push(query.limit(&canceled, |check| {
-                summaries(&query, index, options.unwrap_or_default(), check)
+                summaries(&query, index, options.unwrap_or_default(), None, check)
             })?);
         }
         let has_summaries = batches.iter().any(|batch| !batch.summaries.is_empty());

@@ -1,7 +1,7 @@
 //! Reads or aggregates the groups that a query has pinned.
 use std::{num::NonZeroUsize, sync::Arc, time::Duration};
 
-use cluster::{Aggregation, Pin, ReadBatch, ReadBatches, ReadMode, SummaryRequest};
+use cluster::{Aggregation, Division, Pin, ReadBatch, ReadBatches, ReadMode, SummaryRequest};
 use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
 use merge::Groups;
 use model::{Damage, GroupKey, GroupSlice, Windows};
@@ -269,11 +269,11 @@ impl PinnedQuery {
         self: Arc<Self>,
         selection: usize,
         keys: Vec<GroupKey>,
-        bundle_sizes: Vec<u32>,
+        division: Division,
         query: impl Fn() -> Result<Aggregation, Status> + Send + Sync + 'static,
         encode: Encode<M>,
     ) -> Messages<M> {
-        let job = Arc::new((keys, bundle_sizes, query));
+        let job = Arc::new((keys, division, query));
         let messages = async move {
             let evaluate = || {
                 let (this, job) = (Arc::clone(&self), Arc::clone(&job));
@@ -285,9 +285,9 @@ impl PinnedQuery {
                     let _guard = canceled.on_drop();
                     let work = move || {
                         // Released when the work ends, even if the caller is gone.
-                        let (_permit, (keys, bundle_sizes, query)) = (permit, &*job);
+                        let (_permit, (keys, division, query)) = (permit, &*job);
                         this.limit(&canceled, |check| {
-                            this.aggregate(selection, keys, bundle_sizes, &query()?, check)
+                            this.aggregate(selection, keys, division, &query()?, check)
                         })
                     };
                     offload.run(work).await
@@ -303,7 +303,7 @@ impl PinnedQuery {
         &self,
         selection: usize,
         keys: &[GroupKey],
-        bundle_sizes: &[u32],
+        division: &Division,
         query: &Aggregation,
         check: &Check<'_>,
     ) -> Result<Vec<ReadBatch>, Status> {
@@ -322,7 +322,8 @@ impl PinnedQuery {
         let groups = Groups {
             selection,
             keys,
-            bundle_sizes,
+            bundle_sizes: &division.bundle_sizes,
+            is_nested: division.is_nested,
             read_whole: &|side, key, windows| Ok(pinned[side].read_only_copy(key, windows)?),
             n_series: &|side, key| pinned[side].n_series(key),
             read: |side: usize, key| pinned[side].open(key, needs(side)),
@@ -353,15 +354,11 @@ impl Pin for PinnedQuery {
         groups: Vec<GroupKey>,
         mode: ReadMode,
     ) -> ReadBatches {
-        if let ReadMode::Aggregated {
-            query,
-            bundle_sizes,
-        } = mode
-        {
+        if let ReadMode::Aggregated { query, division } = mode {
             return self.aggregates(
                 selection,
                 groups,
-                bundle_sizes,
+                division,
                 move || Ok(query.clone()),
                 unencoded,
             );

@@ -7,7 +7,7 @@ use std::{
     },
 };
 
-use cluster::{Aggregation, partial};
+use cluster::{Aggregation, Division, partial};
 use futures::{StreamExt as _, stream};
 use model::GroupKey;
 use parking_lot::Mutex;
@@ -28,73 +28,77 @@ use super::{
 use crate::{batches::Messages, error::status, serve::Serving};
 
 pub(super) struct PushdownService {
-    service: Service,
+    pub(super) service: Service,
     /// The queries by the IDs of their pins. Each lives as long as the call that has created it.
     pins: Mutex<BTreeMap<u64, Weak<PinnedQuery>>>,
     next_pin: AtomicU64,
 }
 
-pub(super) fn server(serving: &Arc<Serving>) -> PushdownServer<PushdownService> {
-    let service = PushdownService {
-        service: Service(Arc::clone(serving)),
-        pins: Mutex::default(),
-        // A querier may still use the IDs of the previous process.
-        next_pin: AtomicU64::new(serving.node.now().as_millis().cast_unsigned() << 20),
-    };
-    PushdownServer::new(service)
-        .max_decoding_message_size(MAX_MESSAGE_BYTES)
-        .max_encoding_message_size(MAX_MESSAGE_BYTES)
+/// The answer to `Summarize`.
+pub(super) struct Summaries {
+    /// The version of the coverage that was valid before.
+    pub(super) coverage: u64,
+    pub(super) messages: Messages<v1::SummarizeResponse>,
+    /// The query that the last message names, which `Read` finds until this is dropped.
+    pub(super) pinned: Option<Arc<PinnedQuery>>,
 }
 
 impl PushdownService {
-    fn serving(&self) -> &Serving {
+    pub(super) fn new(serving: &Arc<Serving>) -> Arc<Self> {
+        Arc::new(Self {
+            service: Service(Arc::clone(serving)),
+            pins: Mutex::default(),
+            // A querier may still use the IDs of the previous process.
+            next_pin: AtomicU64::new(serving.node.now().as_millis().cast_unsigned() << 20),
+        })
+    }
+
+    pub(super) fn server(self: Arc<Self>) -> PushdownServer<Self> {
+        PushdownServer::from_arc(self)
+            .max_decoding_message_size(MAX_MESSAGE_BYTES)
+            .max_encoding_message_size(MAX_MESSAGE_BYTES)
+    }
+
+    pub(super) fn serving(&self) -> &Serving {
         &self.service.0
     }
 
-    /// Makes `query` available to `Read`. Returns the message with its ID, and then stays open.
-    fn pin(&self, query: Arc<PinnedQuery>) -> Messages<v1::SummarizeResponse> {
+    pub(super) async fn summaries(
+        &self,
+        request: v1::SummarizeRequest,
+    ) -> Result<Summaries, Status> {
+        self.serving().metrics.count_call("Summarize");
+        let encode = sample_messages::for_summarize(&request);
+        let (coverage, answer) = self.service.summarize(request, encode).await?;
+        let pinned = answer.has_summaries.then_some(answer.query);
+        let last = pinned.as_ref().map(|query| Ok(self.pin(query)));
+        Ok(Summaries {
+            coverage,
+            messages: self
+                .service
+                .counted(answer.messages.chain(stream::iter(last)).boxed()),
+            pinned,
+        })
+    }
+
+    /// Makes `query` available to `Read`. Returns the message with its ID.
+    fn pin(&self, query: &Arc<PinnedQuery>) -> v1::SummarizeResponse {
         let id = self.next_pin.fetch_add(1, Ordering::Relaxed);
         let mut pins = self.pins.lock();
         pins.retain(|_, query| query.strong_count() > 0);
-        pins.insert(id, Arc::downgrade(&query));
-        let last = v1::SummarizeResponse {
+        pins.insert(id, Arc::downgrade(query));
+        v1::SummarizeResponse {
             pin: Some(id),
             merges_bundles: true,
             ..v1::SummarizeResponse::default()
-        };
-        let keep_open = stream::once(async move {
-            let _query = query;
-            std::future::pending().await
-        });
-        stream::iter([Ok(last)]).chain(keep_open).boxed()
-    }
-}
-
-#[tonic::async_trait]
-impl Pushdown for PushdownService {
-    type SummarizeStream = Messages<v1::SummarizeResponse>;
-    type ReadStream = Messages<v1::ReadResponse>;
-
-    async fn summarize(
-        &self,
-        request: Request<v1::SummarizeRequest>,
-    ) -> Result<Response<Self::SummarizeStream>, Status> {
-        self.serving().metrics.count_call("Summarize");
-        let encode = sample_messages::for_summarize(request.get_ref());
-        let (version, answer) = self.service.summarize(request, encode).await?;
-        let pin = answer.has_summaries.then(|| self.pin(answer.query));
-        let messages = answer.messages.chain(stream::iter(pin).flatten()).boxed();
-        Ok(self
-            .service
-            .with_version(self.service.counted(messages), version))
+        }
     }
 
-    async fn read(
+    pub(super) fn groups(
         &self,
-        request: Request<v1::ReadRequest>,
-    ) -> Result<Response<Self::ReadStream>, Status> {
+        request: v1::ReadRequest,
+    ) -> Result<Messages<v1::ReadResponse>, Status> {
         self.serving().metrics.count_call("Read");
-        let request = request.into_inner();
         let (selection, encode) = (
             request.selection as usize,
             sample_messages::for_read(&request),
@@ -113,30 +117,66 @@ impl Pushdown for PushdownService {
                         text: query.text.as_str().into(),
                     })
                 };
-                pinned.aggregates(selection, keys, request.bundle_sizes, query, encode)
+                let division = Division {
+                    bundle_sizes: request.bundle_sizes,
+                    is_nested: request.is_nested,
+                };
+                pinned.aggregates(selection, keys, division, query, encode)
             }
             None => {
                 let options = SampleOptions::of_read(request.accepts_thinned);
                 pinned.samples(selection, keys, options, encode)
             }
         };
-        Ok(Response::new(self.service.counted(messages)))
+        Ok(self.service.counted(messages))
+    }
+
+    /// Returns the version of the coverage, and what was written since `version`.
+    pub(super) fn changes_since(&self, version: v1::DataVersion) -> (u64, v1::ChangesResponse) {
+        let serving = self.serving();
+        serving.metrics.count_call("Changes");
+        serving.storage.record_pending_days();
+        let coverage = serving.coverage_version();
+        (
+            coverage,
+            serving.storage.db.changes_since(version.into()).into(),
+        )
+    }
+}
+
+#[tonic::async_trait]
+impl Pushdown for PushdownService {
+    type SummarizeStream = Messages<v1::SummarizeResponse>;
+    type ReadStream = Messages<v1::ReadResponse>;
+
+    async fn summarize(
+        &self,
+        request: Request<v1::SummarizeRequest>,
+    ) -> Result<Response<Self::SummarizeStream>, Status> {
+        self.service.wait_for_deletion(request.metadata()).await?;
+        let answer = self.summaries(request.into_inner()).await?;
+        let keep_open = stream::iter(answer.pinned).then(|query| async move {
+            let _query = query;
+            std::future::pending().await
+        });
+        let messages = answer.messages.chain(keep_open).boxed();
+        Ok(self.service.with_version(messages, answer.coverage))
+    }
+
+    async fn read(
+        &self,
+        request: Request<v1::ReadRequest>,
+    ) -> Result<Response<Self::ReadStream>, Status> {
+        self.groups(request.into_inner()).map(Response::new)
     }
 
     async fn changes(
         &self,
         request: Request<v1::DataVersion>,
     ) -> Result<Response<v1::ChangesResponse>, Status> {
-        let serving = self.serving();
-        serving.metrics.count_call("Changes");
         self.service.wait_for_deletion(request.metadata()).await?;
-        serving.storage.record_pending_days();
-        let version = serving.coverage_version();
-        let changes = serving
-            .storage
-            .db
-            .changes_since(request.into_inner().into());
-        Ok(self.service.with_version(changes.into(), version))
+        let (coverage, changes) = self.changes_since(request.into_inner());
+        Ok(self.service.with_version(changes, coverage))
     }
 
     async fn catalog(

@@ -66,9 +66,16 @@ impl Selected {
         &self,
         key: GroupKey,
         options: SummaryOptions,
+        grouping_labels: Option<&[String]>,
     ) -> Result<Option<GroupSummary>, TsdbError> {
         let selection = match self {
-            Self::Stored(pinned) => return pinned.summarize(key, options),
+            Self::Stored(pinned) => {
+                let mut summary = pinned.summarize(key, options)?;
+                if let Some((summary, names)) = summary.as_mut().zip(grouping_labels) {
+                    summary.groupings = pinned.groupings(key, names)?;
+                }
+                return Ok(summary);
+            }
             Self::Archived(_, selection) => selection,
         };
         let (mut instances, mut label_sets) = (BTreeSet::new(), BTreeSet::new());
@@ -81,6 +88,7 @@ impl Selected {
             n_series: selection.n_series(key),
             instances: instances.into_iter().map(InstanceHash).collect(),
             label_sets: label_sets.into_iter().map(LabelSetHash).collect(),
+            groupings: Vec::new(),
             content: GroupContent::Rows(Vec::new()),
         }))
     }

@@ -39,15 +39,24 @@ impl Service {
 
     /// Returns a response that names `version` of the coverage, and the version of the cluster's state.
     pub(super) fn with_version<T>(&self, answer: T, version: u64) -> Response<T> {
-        let mut response = Response::new(answer);
-        let state = self.0.node.cluster.borrow().version;
+        let (mut response, versions) = (Response::new(answer), self.versions(version));
         let metadata = response.metadata_mut();
         metadata.insert(COVERAGE_KEY, version.into());
-        metadata.insert(STATE_KEY, state.into());
-        if let Some(until) = self.0.storage.db.unreplicated_until() {
-            metadata.insert(UNREPLICATED_KEY, until.as_millis().into());
+        metadata.insert(STATE_KEY, versions.state.into());
+        if let Some(until) = versions.unreplicated_until_millis {
+            metadata.insert(UNREPLICATED_KEY, until.into());
         }
         response
+    }
+
+    /// Returns what an answer says about this ingester. `coverage` is the version that was valid before its data was read.
+    pub(super) fn versions(&self, coverage: u64) -> v1::Versions {
+        v1::Versions {
+            coverage: Some(coverage),
+            state: self.0.node.cluster.borrow().version,
+            unreplicated_until_millis: (self.0.storage.db.unreplicated_until())
+                .map(Timestamp::as_millis),
+        }
     }
 
     /// Waits until the last deletion is applied that the caller knows.
@@ -60,11 +69,10 @@ impl Service {
     /// Answers `request`. Also returns the version of the coverage that was valid before.
     pub(super) async fn summarize<M: Send + 'static>(
         &self,
-        request: Request<v1::SummarizeRequest>,
+        request: v1::SummarizeRequest,
         encode: Encode<M>,
     ) -> Result<(u64, Summarized<M>), Status> {
-        self.wait_for_deletion(request.metadata()).await?;
-        let (version, request) = (self.0.coverage_version(), request.into_inner());
+        let version = self.0.coverage_version();
         let is_plain = request
             .selections
             .iter()
@@ -115,7 +123,9 @@ impl Ingester for Service {
         request: Request<v1::SelectRequest>,
     ) -> Result<Response<Self::SelectStream>, Status> {
         self.0.metrics.count_call("Select");
-        let request = request.map(|request| v1::SummarizeRequest {
+        self.wait_for_deletion(request.metadata()).await?;
+        let request = request.into_inner();
+        let request = v1::SummarizeRequest {
             selections: vec![v1::summarize_request::Selection {
                 selector: request.selector,
                 range: request.range,
@@ -123,7 +133,7 @@ impl Ingester for Service {
                 ..Default::default()
             }],
             ..Default::default()
-        });
+        };
         let (version, answer) = self.summarize(request, sample_messages::select).await?;
         Ok(self.with_version(self.counted(answer.messages), version))
     }

@@ -83,9 +83,10 @@ pub(super) async fn summarize<M: Send + 'static>(
                     batches.push(query.batch(index, || keys.next(), samples)?);
                 }
             } else if let Some(options) = *summary {
-                batches.push(
-                    query.limit(&canceled, |check| summaries(&query, index, options, check))?,
-                );
+                let names = request.grouping_labels.get(&index).map(Vec::as_slice);
+                batches.push(query.limit(&canceled, |check| {
+                    summaries(&query, index, options, names, check)
+                })?);
             } else {
                 later.push((index, samples));
             }
@@ -111,11 +112,13 @@ pub(super) fn summaries(
     query: &PinnedQuery,
     selection: usize,
     options: SummaryOptions,
+    grouping_labels: Option<&[String]>,
     check: &Check<'_>,
 ) -> Result<ReadBatch, Status> {
     let (pinned, mut summaries) = (&query.selections[selection], Vec::new());
     for key in pinned.groups() {
-        summaries.extend(pinned.summarize(key, options).map_err(|e| status(&e))?);
+        let summary = pinned.summarize(key, options, grouping_labels);
+        summaries.extend(summary.map_err(|error| status(&error))?);
         check(0).map_err(decline)?;
     }
     Ok(ReadBatch {

@@ -2,12 +2,13 @@
 use std::{num::NonZeroU64, sync::Arc};
 
 use cluster::{
-    Aggregation, CoverageCache, IngesterClient, IngesterError, Pin, ReadBatch, ReadMode,
+    Aggregation, CoverageCache, IngesterClient, IngesterError, Pin, ReadBatch, ReadMode, Sessions,
     SummaryRequest,
 };
-use futures::TryStreamExt as _;
-use model::{Millis, NodeId, Steps, SummaryOptions, TimeRange};
+use futures::{FutureExt as _, TryStreamExt as _};
+use model::{DataVersion, Millis, NodeId, Steps, SummaryOptions, TimeRange};
 use proto::v1;
+use runtime::Components;
 
 use crate::harness::{CONFIG, Harness, INGESTER, NODE, seconds, target};
 
@@ -20,8 +21,22 @@ async fn ingester() -> Harness {
     harness
 }
 
+/// Returns a client in another process than the ingester.
+fn client(harness: &Harness, sessions: &Sessions, node: NodeId) -> IngesterClient {
+    let coverages = &CoverageCache::default();
+    let components = Components {
+        local: Default::default(),
+        ..harness.components.clone()
+    };
+    IngesterClient::new(&components, coverages, sessions, node, INGESTER, 0).unwrap()
+}
+
 /// Evaluates the aggregation in `text` at 10,000 steps with 4 MiB of memory. Returns the pin, and the state at the first step.
-async fn aggregate(harness: &Harness, text: &str) -> (Arc<dyn Pin>, Result<f64, IngesterError>) {
+async fn aggregate(
+    harness: &Harness,
+    sessions: &Sessions,
+    text: &str,
+) -> (Arc<dyn Pin>, Result<f64, IngesterError>) {
     let range = TimeRange::new(harness.now(), harness.now() + Millis::new(9_999)).unwrap();
     let steps = Steps::Range {
         range,
@@ -36,6 +51,7 @@ async fn aggregate(harness: &Harness, text: &str) -> (Arc<dyn Pin>, Result<f64, 
     let request = Arc::new(SummaryRequest {
         max_small_series: 0,
         archived: None,
+        grouping_labels: Default::default(),
         selections: Vec::from_iter(
             plan.selections
                 .iter()
@@ -45,14 +61,7 @@ async fn aggregate(harness: &Harness, text: &str) -> (Arc<dyn Pin>, Result<f64, 
         has_priority: false,
         accepts_thinned: false,
     });
-    let client = IngesterClient::new(
-        &harness.components,
-        &CoverageCache::default(),
-        NODE,
-        INGESTER,
-        0,
-    )
-    .unwrap();
+    let client = client(harness, sessions, NODE);
     let mut groups = Vec::new();
     let take = |batch: ReadBatch| {
         groups.extend(batch.summaries.iter().map(|summary| summary.group));
@@ -69,7 +78,7 @@ async fn aggregate(harness: &Harness, text: &str) -> (Arc<dyn Pin>, Result<f64, 
         groups,
         ReadMode::Aggregated {
             query: aggregation,
-            bundle_sizes: Vec::new(),
+            division: Default::default(),
         },
     );
     let states = read.try_filter_map(async |batch| Ok(batch.partial));
@@ -92,17 +101,41 @@ async fn a_pin_exists_until_the_querier_drops_it() {
             .await
             .contains(&format!("_open_streams {n}\n"))
     };
-    let (pin, sum) = aggregate(&harness, "sum(m)").await;
-    assert_eq!(sum, Ok(200.0));
-    assert!(has_pins(1).await);
-    drop(pin);
-    seconds(1).await;
-    assert!(has_pins(0).await);
+    let sessions = Sessions::default();
+    // The later queries use the sessions of the first.
+    for _ in 0..3 {
+        let (pin, sum) = aggregate(&harness, &sessions, "sum(m)").await;
+        let (other, _) = aggregate(&harness, &sessions, "count(m)").await;
+        assert_eq!(sum, Ok(200.0));
+        assert!(has_pins(2).await);
+        drop((pin, other));
+        seconds(1).await;
+        assert!(has_pins(0).await);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn the_sessions_of_a_stopped_ingester_fail_no_later_query() {
+    let (mut harness, sessions) = (ingester().await, Sessions::default());
+    assert_eq!(aggregate(&harness, &sessions, "sum(m)").await.1, Ok(200.0));
+    harness.stop_ingester().await;
+    harness.start_ingester();
+    seconds(45).await;
+    assert_eq!(aggregate(&harness, &sessions, "sum(m)").await.1, Ok(200.0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_call_that_is_given_up_leaves_no_answer_for_the_next() {
+    let (harness, sessions) = (ingester().await, Sessions::default());
+    let changes = || client(&harness, &sessions, NODE).changes_since(DataVersion::default());
+    changes().await.unwrap();
+    assert!(changes().now_or_never().is_none());
+    assert_eq!(aggregate(&harness, &sessions, "sum(m)").await.1, Ok(200.0));
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_aggregation_ends_at_the_memory_limit_of_its_query() {
-    let (_, sum) = aggregate(&ingester().await, "sum by (i) (m)").await;
+    let (_, sum) = aggregate(&ingester().await, &Sessions::default(), "sum by (i) (m)").await;
     let too_much = promql::EvalError::TooMuchMemory.to_string();
     assert_eq!(sum, Err(IngesterError::Rejected(too_much)));
 }
@@ -116,4 +149,8 @@ async fn an_ingester_does_not_answer_for_its_predecessor() {
     };
     assert!(ask(NODE).await.is_ok());
     assert!(ask(NodeId(NODE.0 - 1)).await.is_err());
+    let sessions = Sessions::default();
+    let changes = |node| client(&harness, &sessions, node).changes_since(DataVersion::default());
+    assert!(changes(NODE).await.is_ok());
+    assert!(changes(NodeId(NODE.0 - 1)).await.is_err());
 }

@@ -53,6 +53,8 @@ const MAX_TEXT_BYTES: usize = 64 << 10;
 const MAX_PATTERN_BYTES: usize = 4 << 20;
 /// Sending the samples of a shorter range costs little more than listing their label sets.
 const MIN_COMPARED_RANGE: Millis = Millis::from_seconds(30 * 60);
+/// With fewer steps, sending the states of an inner aggregation costs less than comparing its groupings.
+const MIN_NESTED_STEPS: usize = 64;
 
 /// One attempt to read.
 pub(super) struct Distribution<'a> {
@@ -182,6 +184,13 @@ impl Distribution<'_> {
                 .is_some_and(|query| !query.plan.combines_series(selection))
     }
 
+    /// Returns the labels of the inner aggregation of a selection, if it pays to finish the outer one in the ingesters, too.
+    fn grouping_labels(&self, selection: usize) -> Option<Vec<String>> {
+        let plan = &self.aggregation_of(selection)?.plan;
+        let (_, names) = plan.nested_cut_of(selection)?;
+        (plan.steps.count() >= MIN_NESTED_STEPS).then(|| names.to_vec())
+    }
+
     /// Asks the ingesters what they have. Where there is nothing to choose, they send their samples at once.
     async fn survey(&self) -> Result<(Answers<Pinned>, Arc<Reports>), ReadError> {
         let is_alone = self.cluster.members_of(v1::Role::Ingester).count() == 1;
@@ -196,8 +205,11 @@ impl Distribution<'_> {
                 without_content: is_alone,
             })
         };
+        let grouping_labels = (0..self.request.selections.len())
+            .filter_map(|selection| Some((selection, self.grouping_labels(selection)?)));
         let reports = self.reports(
             options,
+            grouping_labels.collect(),
             is_alone && !is_last_strategy && self.shortcuts.thinned_samples,
         );
         let ask = |node, client| Arc::clone(&reports).add_from(node, client);
@@ -211,6 +223,7 @@ impl Distribution<'_> {
     fn reports(
         &self,
         options: impl Fn(usize) -> Option<SummaryOptions>,
+        grouping_labels: BTreeMap<usize, Vec<String>>,
         accepts_thinned: bool,
     ) -> Arc<Reports> {
         let is_last_strategy = self.request.strategy == Strategy::AllReplicas;
@@ -219,19 +232,19 @@ impl Distribution<'_> {
             selections: selections
                 .map(|(i, selection)| (selection.clone(), options(i)))
                 .collect(),
+            grouping_labels,
             max_memory: self.max_memory,
             has_priority: self.has_priority,
             max_small_series: self.max_small_series,
             accepts_thinned,
             archived: None,
         };
-        let survey = |i: usize| {
-            Mutex::new(
-                request.selections[i]
-                    .1
-                    .map(|options| Survey::new(i, options)),
-            )
-        };
+        let survey =
+            |i: usize| {
+                Mutex::new(request.selections[i].1.map(|options| {
+                    Survey::new(i, options, request.grouping_labels.get(&i).cloned())
+                }))
+            };
         Arc::new(Reports {
             surveys: (0..request.selections.len()).map(survey).collect(),
             request: Arc::new(request),
@@ -395,5 +408,6 @@ fn n_bytes(summary: &GroupSummary) -> usize {
     rows + 3
         * (size_of_val(summary)
             + size_of_val(&summary.instances[..])
-            + size_of_val(&summary.label_sets[..]))
+            + size_of_val(&summary.label_sets[..])
+            + size_of_val(&summary.groupings[..]))
 }

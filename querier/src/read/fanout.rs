@@ -22,7 +22,7 @@ use std::{
     time::Duration,
 };
 
-use cluster::{Cluster, CoverageCache, IngesterClient, IngesterError};
+use cluster::{Cluster, CoverageCache, IngesterClient, IngesterError, Sessions};
 use coverage::{Coverage, Lifetime};
 use model::{DynSort as _, NodeId, TimeRange, Timestamp};
 use parking_lot::Mutex;
@@ -61,6 +61,7 @@ pub(crate) struct Ingesters {
     /// When another replica last finished the work of each ingester before it.
     overtaken: Arc<Mutex<HashMap<NodeId, Instant>>>,
     coverages: CoverageCache,
+    sessions: Sessions,
     contacts: Arc<Mutex<BTreeMap<NodeId, Contact>>>,
     cluster: watch::Receiver<Arc<Cluster>>,
     /// The version of the cluster's state for which a query has waited in vain.
@@ -91,6 +92,7 @@ impl Ingesters {
             failures: Arc::default(),
             overtaken: Arc::default(),
             coverages: CoverageCache::default(),
+            sessions: Sessions::default(),
             contacts: Arc::default(),
             cluster,
             late_state: Arc::default(),
@@ -276,6 +278,7 @@ impl Ingesters {
         let client = IngesterClient::new(
             components,
             coverages,
+            &self.sessions,
             NodeId(member.node),
             &member.grpc,
             cluster.last_deletion,

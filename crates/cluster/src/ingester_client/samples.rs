@@ -4,18 +4,20 @@
 use std::sync::Arc;
 
 use coverage::Coverage;
-use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _};
+use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
 use model::{Catalog, Changes, DataVersion, GroupKey};
 use parking_lot::Mutex;
 use proto::{
     MAX_MESSAGE_BYTES, SliceJoiner,
-    v1::{self, pushdown_client::PushdownClient},
+    v1::{self, pushdown_client::PushdownClient, session_request::Call, session_response::Part},
 };
 use runtime::TracedChannel;
-use tonic::{Code, Status, Streaming};
+use tonic::{Code, Status};
 
-use super::{IngesterClient, IngesterError};
-use crate::{Pin, ReadBatch, ReadBatches, ReadMode, SummaryRequest, partial};
+use super::{IngesterClient, IngesterError, session::Answer};
+use crate::{Division, Pin, ReadBatch, ReadBatches, ReadMode, SummaryRequest, partial};
+
+const OTHER_CALL: &str = "the answer is that of another call";
 
 /// The coverage of an ingester, and a pin if it has sent summaries.
 type Summarized = (Arc<Coverage>, Option<Arc<dyn Pin>>);
@@ -26,7 +28,7 @@ struct RemotePin {
     merges_bundles: bool,
     client: IngesterClient,
     id: u64,
-    _call: Mutex<Streaming<v1::SummarizeResponse>>,
+    _call: Mutex<Answer>,
 }
 
 impl IngesterClient {
@@ -68,17 +70,15 @@ impl IngesterClient {
         request: &SummaryRequest,
         mut take: impl FnMut(ReadBatch) -> bool,
     ) -> Result<Summarized, IngesterError> {
-        let message = self.request(request.into());
-        let answer = self
-            .pushdown()
-            .summarize(message)
-            .await
-            .map_err(IngesterError::of_read)?;
-        let coverage = self.coverage_of(&answer).await?;
-        let (mut call, mut joiner) = (answer.into_inner(), SliceJoiner::default());
-        while let Some(message) = call.message().await.map_err(IngesterError::of_read)? {
-            self.count(&message);
+        let begun = self.begin(Call::Summarize(request.into())).await;
+        let (versions, mut call) = begun.map_err(IngesterError::of_read)?;
+        let (coverage, mut joiner) = (self.coverage_at(versions).await?, SliceJoiner::default());
+        while let Some(part) = call.next().await.map_err(IngesterError::of_read)? {
+            let Part::Summarize(message) = part else {
+                return Err(invalid(OTHER_CALL).into());
+            };
             if let Some(id) = message.pin {
+                call.keep_pin().await?;
                 let pin = RemotePin {
                     merges_bundles: message.merges_bundles,
                     client: self,
@@ -156,13 +156,12 @@ impl IngesterClient {
             let changes = local.changes_since(version);
             return Ok((local.coverage(), changes));
         }
-        let request = self.request(v1::DataVersion::from(version));
-        let answer = self
-            .pushdown()
-            .changes(request)
-            .await
-            .map_err(IngesterError::of_read)?;
-        Ok((self.coverage_of(&answer).await?, answer.into_inner().into()))
+        let begun = self.begin(Call::Changes(version.into())).await;
+        let (versions, mut call) = begun.map_err(IngesterError::of_read)?;
+        let (Some(Part::Changes(changes)), None) = (call.next().await?, call.next().await?) else {
+            return Err(invalid(OTHER_CALL).into());
+        };
+        Ok((self.coverage_at(versions).await?, changes.into()))
     }
 
     /// Replaces `catalog` by that of the ingester, and returns its coverage.
@@ -189,7 +188,7 @@ impl IngesterClient {
         Ok(coverage)
     }
 
-    fn pushdown(&self) -> PushdownClient<TracedChannel> {
+    pub(super) fn pushdown(&self) -> PushdownClient<TracedChannel> {
         PushdownClient::new(self.channel.clone()).max_decoding_message_size(MAX_MESSAGE_BYTES)
     }
 }
@@ -201,33 +200,37 @@ impl Pin for RemotePin {
         groups: Vec<GroupKey>,
         mode: ReadMode,
     ) -> ReadBatches {
+        let accepts_thinned = matches!(mode, ReadMode::Thinned);
+        let (query, division) = match mode {
+            ReadMode::Aggregated { query, division } => (Some(query), division),
+            ReadMode::Raw | ReadMode::Thinned => (None, Division::default()),
+        };
+        if !self.merges_bundles && !division.bundle_sizes.is_empty() {
+            return stream::iter([Err(Status::unimplemented(""))]).boxed();
+        }
         let request = v1::ReadRequest {
             pin: self.id,
             selection: selection as u32,
             groups: groups.iter().map(|key| key.0).collect(),
-            query: match &mode {
-                ReadMode::Aggregated { query, .. } => {
-                    Some(partial::query_message(&query.text, &query.plan))
-                }
-                ReadMode::Raw | ReadMode::Thinned => None,
-            },
+            query: query.map(|query| partial::query_message(&query.text, &query.plan)),
             is_rule: false,
             accepts_encoded: true,
-            accepts_thinned: matches!(mode, ReadMode::Thinned),
-            bundle_sizes: match mode {
-                ReadMode::Aggregated { bundle_sizes, .. } => bundle_sizes,
-                ReadMode::Raw | ReadMode::Thinned => Vec::new(),
-            },
+            accepts_thinned,
+            bundle_sizes: division.bundle_sizes,
+            is_nested: division.is_nested,
         };
-        if !self.merges_bundles && !request.bundle_sizes.is_empty() {
-            return futures::stream::iter([Err(Status::unimplemented(""))]).boxed();
-        }
-        let mut client = self.client.pushdown();
-        let call = async move { Ok(client.read(request).await?.into_inner()) };
+        let call = async move {
+            let (_, call) = self.client.begin(Call::Read(request)).await?;
+            // The pin must outlast the answer.
+            Ok(stream::try_unfold((call, self), |(mut call, pin)| async {
+                Ok(call.next().await?.map(|part| (part, (call, pin))))
+            }))
+        };
         let mut joiner = SliceJoiner::default();
-        let batch = move |message: Result<v1::ReadResponse, Status>| {
-            let message = message?;
-            self.client.count(&message);
+        let batch = move |part: Result<Part, Status>| {
+            let Part::Read(message) = part? else {
+                return Err(invalid(OTHER_CALL));
+            };
             let partial = message.partial.map(partial::from_message);
             Ok(ReadBatch {
                 slices: joiner.packed(&message.slices).map_err(invalid)?,

@@ -53,6 +53,7 @@ impl Planner<'_> {
         };
         match context.grid.and_then(|grid| Cut::of(&call, grid)) {
             Some(cut) if cut.is_join() => self.join_cuts.push(cut),
+            Some(cut) if cut.is_nested() => self.nested_cuts.push(cut),
             Some(cut) => {
                 self.cuts.push(cut);
                 self.range_cuts.truncate(n_range_cuts);

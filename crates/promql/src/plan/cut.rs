@@ -3,13 +3,14 @@ use model::InstanceHash;
 
 use super::{
     Plan,
+    needs::unmeasured,
     tree::{
         AggregateCall, AggregateKind, LabelRule, RangeCall, SampleSource, ScalarOp, VectorOp,
         VectorVectorBinary,
     },
 };
 use crate::{
-    ast::{Fill, Span},
+    ast::{Fill, Grouping, Span},
     eval::Grid,
     source::Selection,
 };
@@ -27,6 +28,8 @@ pub struct Cut {
     selections: Vec<usize>,
     pub(crate) op: CutOp,
     pub(crate) grid: Grid,
+    /// If the operator is an aggregation of another one: the labels by which that groups its series.
+    inner_labels: Option<Vec<String>>,
 }
 
 /// The operator of a [`Cut`].
@@ -48,12 +51,26 @@ impl Cut {
                 needs_no_series(&param.op)
             }
         };
-        let selections =
-            local_selections(&call.arg, |label| !InstanceHash::LABELS.contains(&label))?;
+        let (selections, inner_labels) = match unmeasured(&call.arg) {
+            VectorOp::Aggregate(AggregateCall {
+                kind: AggregateKind::Fold(_),
+                grouping: Grouping::By(names),
+                arg,
+                ..
+            }) if !names.is_empty() => {
+                let selections = local_selections(arg, |_| false).filter(|all| all.len() == 1)?;
+                (selections, Some(names.clone()))
+            }
+            arg => {
+                let may_write = |label: &str| !InstanceHash::LABELS.contains(&label);
+                (local_selections(arg, may_write)?, None)
+            }
+        };
         (is_mergeable && grid.len <= MAX_STEPS).then(|| Self {
             selections,
             op: CutOp::Aggregate(call.clone()),
             grid,
+            inner_labels,
         })
     }
 
@@ -64,12 +81,23 @@ impl Cut {
             selections: vec![selection],
             op: CutOp::Range(call.clone()),
             grid,
+            inner_labels: None,
         })
     }
 
     /// Returns true if the operator aggregates a join.
     pub(crate) const fn is_join(&self) -> bool {
         self.selections.len() > 1
+    }
+
+    /// Returns true if the operator aggregates another aggregation. It can stand in for the cut of that one.
+    pub(super) const fn is_nested(&self) -> bool {
+        self.inner_labels.is_some()
+    }
+
+    /// Returns true if the operator reads the series of `selection` itself.
+    fn reads(&self, selection: usize) -> bool {
+        !self.is_nested() && self.selections.contains(&selection)
     }
 
     /// Returns false for a range function whose samples are few anyway, or thinned.
@@ -98,6 +126,23 @@ impl Plan {
         self
     }
 
+    /// Adds those `nested` cuts whose inner aggregation is the only reader of its selection.
+    pub(super) fn with_nested(mut self, mut nested: Vec<Cut>) -> Self {
+        nested.retain(|outer| self.cuts_of(outer.selections[0]).len() == 1);
+        self.cuts.append(&mut nested);
+        self
+    }
+
+    /// Returns the index of the cut that aggregates the only cut of `selection` once more, and the labels by which the inner one groups.
+    ///
+    /// All series with the same values of these labels must be in one place to evaluate it there.
+    pub fn nested_cut_of(&self, selection: usize) -> Option<(usize, &[String])> {
+        self.cuts.iter().enumerate().find_map(|(index, cut)| {
+            let labels = cut.inner_labels.as_deref()?;
+            (cut.selections == [selection]).then_some((index, labels))
+        })
+    }
+
     /// Returns the index of the cut of `call`, if it has one.
     pub(crate) fn cut_of(&self, call: &AggregateCall) -> Option<usize> {
         (self.cuts.iter())
@@ -121,10 +166,7 @@ impl Plan {
 
     /// Returns true if different series of an instance may meet in a cut of `selection`, because it joins them or writes labels.
     pub fn combines_series(&self, selection: usize) -> bool {
-        let mut cuts = self
-            .cuts
-            .iter()
-            .filter(|cut| cut.selections.contains(&selection));
+        let mut cuts = self.cuts.iter().filter(|cut| cut.reads(selection));
         cuts.any(|cut| match &cut.op {
             CutOp::Aggregate(call) => {
                 cut.is_join() || local_selections(&call.arg, |_| false).is_none()
@@ -135,9 +177,7 @@ impl Plan {
 
     /// Returns the indexes of the cuts that read `selection`, or none if another operator needs its samples anyway.
     pub fn cuts_of(&self, selection: usize) -> Vec<usize> {
-        let reads = |cut: &Cut| {
-            cut.selections.contains(&selection) && cut.pays(&self.selections[selection])
-        };
+        let reads = |cut: &Cut| cut.reads(selection) && cut.pays(&self.selections[selection]);
         let cuts = Vec::from_iter((0..self.cuts.len()).filter(|cut| reads(&self.cuts[*cut])));
         if self.n_selectors.get(selection) == Some(&cuts.len()) {
             cuts

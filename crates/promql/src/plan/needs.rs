@@ -50,7 +50,7 @@ impl Plan {
     }
 }
 
-fn unmeasured(op: &VectorOp) -> &VectorOp {
+pub(super) fn unmeasured(op: &VectorOp) -> &VectorOp {
     match op {
         VectorOp::Measured(_, op) => op,
         op => op,

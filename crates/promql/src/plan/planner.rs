@@ -25,6 +25,7 @@ pub(crate) struct Planner<'a> {
     /// The cuts of the range functions outside of them.
     pub(super) range_cuts: Vec<Cut>,
     pub(super) join_cuts: Vec<Cut>,
+    pub(super) nested_cuts: Vec<Cut>,
     pub(super) options: &'a QueryOptions,
     pub(super) selections: Selections,
     pub(super) has_subquery: bool,
@@ -45,6 +46,7 @@ impl<'a> Planner<'a> {
             cuts: Vec::new(),
             range_cuts: Vec::new(),
             join_cuts: Vec::new(),
+            nested_cuts: Vec::new(),
             options,
             selections: Selections::default(),
             has_subquery: false,

@@ -39,7 +39,11 @@ impl Distribution<'_> {
         };
         let is_thinned =
             self.shortcuts.thinned_samples && self.request.strategy != Strategy::AllReplicas;
-        let reports = self.reports(|selection| Some(options(selection)), is_thinned);
+        let reports = self.reports(
+            |selection| Some(options(selection)),
+            Default::default(),
+            is_thinned,
+        );
         let surveys =
             (packs.shares.iter()).map(|(node, share)| self.survey_share(&reports, *node, share));
         let (mut report, mut answers) = (ArchiveReport::default(), Answers::none());

@@ -1,6 +1,7 @@
 //! Decides which ingester reads each group of a selection, and whether it aggregates the group.
 use std::{collections::BTreeMap, sync::Arc};
 
+use cluster::Division;
 use foldhash::HashMap;
 use model::{
     DynSort as _, GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash,
@@ -27,6 +28,8 @@ pub(super) struct Survey {
     instances: Sharing,
     /// Exists while the label sets of all groups are known.
     label_sets: Option<Sharing>,
+    /// The labels by which a nested aggregation groups the series first. Exists while the groupings of all groups are known.
+    groupings: Option<(Vec<String>, Sharing)>,
 }
 
 /// A group in a selection, and the replicas from which it can be read.
@@ -37,6 +40,8 @@ pub(super) struct Group {
     pub(super) handling: Handling,
     /// Set if the group must be aggregated together with the others that have this value.
     bundle: Option<GroupKey>,
+    /// Whether no other group contributes to its results of the inner one of two nested aggregations.
+    is_nested: bool,
     n_series: u64,
     replicas: Vec<(NodeId, Arc<GroupContent>)>,
 }
@@ -50,6 +55,7 @@ pub(super) struct Job {
     pub(super) is_replaceable: bool,
     /// Whether the querier uses no other replica of the groups, unless it discards the output of this job.
     pub(super) is_only_copy: bool,
+    is_nested: bool,
     pub(super) groups: Vec<Group>,
 }
 
@@ -67,12 +73,13 @@ impl Job {
         self.groups.iter().map(|group| group.n_series).sum()
     }
 
-    /// Returns the sizes of the bundles with which the groups begin.
-    pub(super) fn bundle_sizes(&self) -> Vec<u32> {
+    pub(super) fn division(&self) -> Division {
         let runs = self.groups.chunk_by(|a, b| a.bundle == b.bundle);
-        runs.take_while(|run| run[0].is_bundled())
-            .map(|run| keys(run).count() as u32)
-            .collect()
+        let bundles = runs.take_while(|run| run[0].is_bundled());
+        Division {
+            bundle_sizes: bundles.map(|run| keys(run).count() as u32).collect(),
+            is_nested: self.is_nested,
+        }
     }
 }
 
@@ -82,9 +89,14 @@ fn keys(groups: &[Group]) -> impl Iterator<Item = GroupKey> {
 }
 
 impl Survey {
-    pub(super) fn new(selection: usize, options: SummaryOptions) -> Self {
+    pub(super) fn new(
+        selection: usize,
+        options: SummaryOptions,
+        grouping_labels: Option<Vec<String>>,
+    ) -> Self {
         Self {
             selection,
+            groupings: grouping_labels.map(|names| (names, Sharing::default())),
             label_sets: options.with_label_sets.then(Sharing::default),
             ..Self::default()
         }
@@ -98,6 +110,10 @@ impl Survey {
         if let Some(label_sets) = &mut self.label_sets {
             label_sets.add(summary.group, summary.label_sets.iter().map(|hash| hash.0));
         }
+        self.groupings.take_if(|_| summary.groupings.is_empty());
+        if let Some((_, groupings)) = &mut self.groupings {
+            groupings.add(summary.group, summary.groupings.iter().map(|hash| hash.0));
+        }
         let group = self.group(summary.group);
         group.n_series = group.n_series.max(summary.n_series);
         group.replicas.push((node, Arc::new(summary.content)));
@@ -110,6 +126,10 @@ impl Survey {
             slice.group,
             all.clone().map(|labels| InstanceHash::of(labels).0),
         );
+        if let Some((names, groupings)) = &mut self.groupings {
+            let hash = |labels| LabelSetHash::of_some(labels, names).0;
+            groupings.add(slice.group, all.clone().map(hash));
+        }
         if let Some(label_sets) = &mut self.label_sets {
             label_sets.add(slice.group, all.map(|labels| LabelSetHash::of(labels).0));
         }
@@ -122,6 +142,7 @@ impl Survey {
             selection: self.selection,
             handling: Handling::Aggregated,
             bundle: None,
+            is_nested: false,
             n_series: 0,
             replicas: Vec::new(),
         })
@@ -134,7 +155,12 @@ impl Survey {
         has_answered: impl Fn(NodeId) -> bool,
     ) -> Vec<Group> {
         let (is_join, mut groups) = (sides.len() > 1, Vec::new());
-        let mut sharings = sides.into_iter().map(|side| {
+        let mut sharings = sides.into_iter().map(|mut side| {
+            if let Some((_, groupings)) = &mut side.groupings {
+                for group in side.groups.values_mut() {
+                    group.is_nested = groupings.bundle_of(group.key).is_none();
+                }
+            }
             groups.extend(side.groups.into_values());
             side.label_sets.unwrap_or(side.instances)
         });
@@ -291,6 +317,8 @@ pub(super) fn assign(groups: Vec<Group>, is_slow: impl Fn(NodeId) -> bool) -> Ve
                 groups[0].replicas.iter().map(|(node, _)| *node).collect()
             }
         };
+        let is_nested =
+            (groups.iter()).all(|group| group.is_nested && group.handling == Handling::Aggregated);
         for (node, group) in nodes
             .into_iter()
             .flat_map(|node| groups.iter().map(move |group| (node, group)))
@@ -302,17 +330,25 @@ pub(super) fn assign(groups: Vec<Group>, is_slow: impl Fn(NodeId) -> bool) -> Ve
             );
             // One job aggregates all sides of a join, but sends the samples of one.
             let sent = (group.handling != Handling::Aggregated).then_some(group.selection);
-            let job = (node, sent.is_none(), best.len() > 1, is_only_copy, sent);
+            let job = (
+                node,
+                sent.is_none(),
+                best.len() > 1,
+                is_only_copy,
+                is_nested,
+                sent,
+            );
             jobs.entry(job).or_default().push(group.clone());
         }
     }
     jobs.values_mut()
         .for_each(|groups| groups.dyn_sort_by_key(|group| !group.is_bundled()));
-    let job = |((node, is_aggregated, is_replaceable, is_only_copy, _), groups)| Job {
+    let job = |((node, is_aggregated, is_replaceable, is_only_copy, is_nested, _), groups)| Job {
         node,
         is_aggregated,
         is_replaceable,
         is_only_copy,
+        is_nested,
         groups,
     };
     jobs.into_iter().map(job).collect()
@@ -332,6 +368,7 @@ mod tests {
                 with_label_sets: true,
                 ..SummaryOptions::default()
             },
+            None,
         );
         for (i, (name, cluster)) in [("a", "east"), ("a", "west"), ("b", "west")]
             .into_iter()
@@ -347,6 +384,7 @@ mod tests {
                 n_series: 1,
                 instances: vec![InstanceHash::of(&labels)],
                 label_sets: Vec::from_iter(lists_label_sets[i].then(|| LabelSetHash::of(&labels))),
+                groupings: Vec::new(),
                 content: GroupContent::Digest(1),
             };
             nodes[i]
@@ -370,7 +408,7 @@ mod tests {
             panic!("several jobs")
         };
         assert_eq!(
-            (job.node, job.is_aggregated, job.bundle_sizes()),
+            (job.node, job.is_aggregated, job.division().bundle_sizes),
             (NodeId(2), true, vec![2])
         );
         let others = assign(

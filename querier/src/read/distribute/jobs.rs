@@ -105,7 +105,7 @@ impl Replicas for PinnedReplicas<'_> {
         let mode = match self.aggregation {
             Some(aggregation) if job.is_aggregated => ReadMode::Aggregated {
                 query: aggregation.clone(),
-                bundle_sizes: job.bundle_sizes(),
+                division: job.division(),
             },
             _ if job.is_only_copy && self.distribution.shortcuts.thinned_samples => {
                 ReadMode::Thinned

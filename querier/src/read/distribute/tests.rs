@@ -152,15 +152,19 @@ fn assert_same(found: &QueryValue, expected: &QueryValue, case: &str) {
     }
 }
 
-/// Evaluates a trial with pushdown, or else with one copy. Also returns whether states were merged. Returns `None` if an ingester
+/// Evaluates a trial with pushdown, or else with one copy. Also returns whether states of a cut that `counts` were merged. Returns `None` if an ingester
 /// fails and cannot be replaced.
-async fn divided(trial: &Trial<'_>) -> Option<(Result<Evaluation, EvalError>, bool)> {
+async fn divided(
+    trial: &Trial<'_>,
+    counts: fn(&Plan, usize) -> bool,
+) -> Option<(Result<Evaluation, EvalError>, bool)> {
     for may_aggregate in [true, false] {
         let data = match trial.data(may_aggregate).await {
             Err(ReadError::Ingester(IngesterError::Rejected(_))) => continue,
             data => data.ok()?,
         };
-        let is_merged = data.partials.values().any(|partials| partials.len() > 1);
+        let is_merged = (data.partials.iter())
+            .any(|(cut, states)| states.len() > 1 && counts(trial.plan, *cut));
         match result(trial.plan, data) {
             Err(EvalError::Indivisible(_)) => {}
             result => return Some((result, is_merged)),
@@ -171,13 +175,35 @@ async fn divided(trial: &Trial<'_>) -> Option<(Result<Evaluation, EvalError>, bo
 
 #[tokio::test(start_paused = true)]
 async fn a_divided_query_has_the_result_of_merging_all_replicas() {
+    let n_merged = check_divided("Q", |_, _| true).await;
+    assert!(
+        n_merged > 4 * n_seeds(),
+        "only {n_merged} queries were pushed down"
+    );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_nested_aggregation_has_the_result_of_merging_all_replicas() {
+    let is_nested = |plan: &Plan, cut| {
+        let mut nested = (0..plan.selections.len()).filter_map(|index| plan.nested_cut_of(index));
+        nested.any(|(index, _)| index == cut)
+    };
+    let n_merged = check_divided("N", is_nested).await;
+    assert!(
+        n_merged > n_seeds(),
+        "only {n_merged} outer aggregations were pushed down"
+    );
+}
+
+/// Checks random queries of the grammar's `symbol`. Returns in how many the states of a cut that `counts` were merged.
+async fn check_divided(symbol: &str, counts: fn(&Plan, usize) -> bool) -> u64 {
     let mut n_merged = 0;
     for seed in 0..n_seeds() {
         let dice = &mut Dice(seed);
         let mut history = History::new(dice);
         (0..N_SLOTS).for_each(|slot| history.advance(slot, dice));
         for _ in 0..20 {
-            let (text, start) = (&grammar::expand("Q", dice), dice.below(130) as i64);
+            let (text, start) = (&grammar::expand(symbol, dice), dice.below(130) as i64);
             let options = QueryOptions {
                 lookback_delta: Millis::from_seconds(dice.pick(&[12, 300])),
                 delayed_name_removal: dice.percent(20),
@@ -208,7 +234,7 @@ async fn a_divided_query_has_the_result_of_merging_all_replicas() {
                 plan,
             };
             let case = format!("seed {seed}, {text}");
-            let Some((found, is_merged)) = divided(&trial).await else {
+            let Some((found, is_merged)) = divided(&trial, counts).await else {
                 assert!(behaviours.iter().any(|b| matches!(b, Fails(_))), "{case}");
                 continue;
             };
@@ -233,10 +259,7 @@ async fn a_divided_query_has_the_result_of_merging_all_replicas() {
             }
         }
     }
-    assert!(
-        n_merged > 4 * n_seeds(),
-        "only {n_merged} queries were pushed down"
-    );
+    n_merged
 }
 
 #[test]
@@ -363,15 +386,18 @@ async fn sum(
     });
     let (text, begun) = ("sum(a)", Instant::now());
     let plan = &plan(text, Steps::Instant(at(0)), &QueryOptions::default());
-    let (result, _) = divided(&Trial {
-        databases,
-        behaviours: &behaviours,
-        n_dispensable,
-        with_running_digests: true,
-        with_label_sets: false,
-        text,
-        plan,
-    })
+    let (result, _) = divided(
+        &Trial {
+            databases,
+            behaviours: &behaviours,
+            n_dispensable,
+            with_running_digests: true,
+            with_label_sets: false,
+            text,
+            plan,
+        },
+        |_, _| true,
+    )
     .await?;
     Some((numbers(&result.unwrap().value)[0].1, begun.elapsed()))
 }

@@ -4,7 +4,11 @@ mod open_group;
 mod sliding;
 mod stored_digest;
 
-use std::{borrow::Cow, collections::BTreeMap, sync::OnceLock};
+use std::{
+    borrow::Cow,
+    collections::{BTreeMap, BTreeSet},
+    sync::OnceLock,
+};
 
 use model::{
     GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash, SummaryOptions,
@@ -16,6 +20,7 @@ pub use self::open_group::OpenGroup;
 use super::{
     group::{GroupRead, Needs},
     select::{GroupSelection, ReadView, Selection},
+    series_labels::SeriesLabels,
     small_queries::MAX_RANGE,
     store_reader::{ReadPurpose, StoreReader},
 };
@@ -154,11 +159,45 @@ impl PinnedSelection {
         }
         Ok(Some(GroupSummary {
             label_sets,
+            groupings: Vec::new(),
             group: key,
             n_series: self.n_series(key),
             instances: instances.transpose()?.unwrap_or_default(),
             content,
         }))
+    }
+
+    /// Returns the [`GroupSummary::groupings`] of a group by the labels `names`, or none if the labels of some series are not found.
+    ///
+    /// # Errors
+    /// An error of the store, or damaged data.
+    pub fn groupings(
+        &self,
+        key: GroupKey,
+        names: &[String],
+    ) -> Result<Vec<LabelSetHash>, TsdbError> {
+        let Some(PinnedGroup { series, .. }) = self.groups.get(&key) else {
+            return Ok(Vec::new());
+        };
+        let mut labels = SeriesLabels::default();
+        let needed = Vec::from_iter(names.iter().map(String::as_str));
+        self.db.head.for_each_dictionary(key, |dictionary| {
+            if let Some(ordinals) = series.get(&dictionary.id) {
+                labels.insert(dictionary, ordinals, Some(&needed));
+            }
+        });
+        for (id, ordinals) in series {
+            self.intact(key, |reader| {
+                reader.add_labels(key, *id, ordinals, self.range, &mut labels)
+            })?;
+        }
+        if !labels.has_all(series) {
+            return Ok(Vec::new());
+        }
+        let hashes = labels
+            .into_sets()
+            .map(|labels| LabelSetHash::of_some(&labels, names));
+        Ok(Vec::from_iter(BTreeSet::from_iter(hashes)))
     }
 
     /// Returns a group as [`Tsdb::select`](crate::Tsdb::select) does, or `None` if it has no selected sample.

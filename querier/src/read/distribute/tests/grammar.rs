@@ -1,7 +1,8 @@
 //! Random queries.
 use super::Dice;
 
-/// The productions of each symbol. `Q` is a query, `A` an aggregation, `G` a grouping, `V` a vector, `S` a selector, `J` a join and `M` a modifier.
+/// The productions of each symbol. `Q` is a query, `A` an aggregation, `G` a grouping, `V` a vector, `S` a selector, `J` a join, `M` a modifier,
+/// `N` a nested aggregation and `I` its inner one.
 fn productions(symbol: char) -> &'static [&'static str] {
     match symbol {
         'Q' => &[
@@ -39,6 +40,22 @@ fn productions(symbol: char) -> &'static [&'static str] {
             "quantile G (0.3, V)",
             "count_values G ('v', V)",
             "topk(scalar(count(h)), V)",
+        ],
+        'N' => &[
+            "sum G (I)",
+            "sum G (I)",
+            "count G (I)",
+            "avg G (I)",
+            "topk G (2, I)",
+            "quantile G (0.3, I)",
+            "max G (I) / on () group_left sum(I)",
+            "max_over_time(sum G (I)[40s:15s] M)",
+        ],
+        'I' => &[
+            "max by (instance, x) (V)",
+            "sum by (instance) (V)",
+            "count by (x) (V)",
+            "min by (job, x, __name__) (V)",
         ],
         'G' => &[
             "",

@@ -67,14 +67,20 @@ impl Trial<'_> {
                 with_running_digests: self.with_running_digests,
                 without_content: self.databases.len() == 1,
             };
-            let (mut survey, mut slices) = (Survey::new(index, options), Slices::default());
+            let nested = self.plan.nested_cut_of(index).filter(|_| may_aggregate);
+            let names = nested.map(|(_, names)| names.to_vec());
+            let (mut survey, mut slices) = (
+                Survey::new(index, options, names.clone()),
+                Slices::default(),
+            );
             for (node, pin) in pins.iter().enumerate() {
                 for key in pin.groups() {
                     if self.behaviours[node] != Behaviour::SendsAtOnce {
-                        let sent = pin
-                            .summarize(key, options)
-                            .unwrap()
-                            .map(proto::v1::GroupSummary::from);
+                        let mut summary = pin.summarize(key, options).unwrap();
+                        if let Some((summary, names)) = summary.as_mut().zip(names.as_ref()) {
+                            summary.groupings = pin.groupings(key, names).unwrap();
+                        }
+                        let sent = summary.map(proto::v1::GroupSummary::from);
                         sent.into_iter()
                             .for_each(|sent| survey.add_summary(NodeId(node as u32), sent.into()));
                     } else if let Some(slice) = pin.read(key).unwrap() {
@@ -155,7 +161,8 @@ impl Replicas for Pins<'_> {
         let groups = Groups {
             selection: index,
             keys: &keys,
-            bundle_sizes: &job.bundle_sizes(),
+            bundle_sizes: &job.division().bundle_sizes,
+            is_nested: job.division().is_nested,
             read_whole: &|side, key, windows| {
                 Ok(self.pins[side][node].read_only_copy(key, windows).unwrap())
             },
