@@ -1,6 +1,7 @@
 //! Tables: rows and columns of one dictionary. The head, segments and blocks are read as tables, which are then merged.
 mod gather;
 pub(crate) mod interleaved;
+mod slice;
 pub(crate) mod timelines;
 mod transpose;
 pub(crate) mod union;
@@ -9,12 +10,12 @@ use std::{borrow::Cow, ops::Range, sync::Arc};
 
 use column::Values;
 use model::{
-    DynSort as _, GroupKey, GroupSlice, Histogram, Labels, Presence, RowHeader, SeriesSlice,
-    SparseColumn, TimeRange, Timestamp,
+    Histogram, Labels, Presence, RowHeader, SeriesSlice, SparseColumn, TimeRange, Timestamp,
 };
 
 use crate::row::{DictionaryId, OWN_TIME, Ordinal};
-use gather::{RowMapping, concat_columns, gather};
+use gather::{RowMapping, concat_columns};
+pub(crate) use slice::{RowRange, slice, slices};
 
 /// Some rows of a group and some of their columns.
 #[derive(Clone, Debug, Default)]
@@ -308,118 +309,6 @@ pub(crate) fn concat(tables: Vec<Table>) -> Table {
             .filter(|column| !column.rows.is_empty())
             .collect(),
     }
-}
-
-/// The rows of a scraped group that belong to a slice.
-#[derive(Clone, Copy, Debug)]
-pub(crate) enum RowRange {
-    /// The rows whose own time is in the range, or the explicit timestamp of one of their samples.
-    Times(TimeRange),
-    /// The rows whose slot is in the range.
-    Slots(TimeRange),
-}
-
-impl RowRange {
-    /// Returns for each of the merged `rows` whether it belongs to the slice.
-    fn select(self, rows: &[RowHeader], tables: &[Table], mappings: &[RowMapping]) -> Vec<bool> {
-        let range = match self {
-            Self::Times(range) => range,
-            Self::Slots(range) => return rows.iter().map(|r| range.contains(r.slot)).collect(),
-        };
-        let mut selected: Vec<bool> = rows.iter().map(|row| range.contains(row.at)).collect();
-        for (table, mapping) in tables.iter().zip(mappings) {
-            let timed = table.columns.iter().filter(|c| !c.times.is_empty());
-            if timed.clone().next().is_none() {
-                continue;
-            }
-            for rows in mapping.unmarked(table.rows.len() as u32, &selected) {
-                let found = timed
-                    .clone()
-                    .flat_map(|column| column.rows_with_times_in(&rows, range));
-                found.for_each(|row| mapping.mark(row..row + 1, &mut selected));
-            }
-        }
-        selected
-    }
-}
-
-/// Merges the tables of a scraped group into its rows in `range` and their series.
-///
-/// `labels` returns the labels of a column.
-pub(crate) fn slice<'a>(
-    group: GroupKey,
-    mut tables: Vec<Table>,
-    range: RowRange,
-    mut labels: impl FnMut(DictionaryId, Ordinal) -> Option<&'a Labels>,
-) -> GroupSlice {
-    // In this order most columns are merged by appending.
-    tables.dyn_sort_by_key(|table| table.rows.first().map(|row| row.slot));
-    let mut merged = merge_rows(&tables);
-    merged.keep(&range.select(&merged.rows, &tables, &merged.mappings));
-    let MergedRows { rows, mappings } = merged;
-    let mut series = Vec::new();
-    match &mut tables[..] {
-        // The columns of a table that has all the rows need no merging.
-        [table] if table.rows == rows => {
-            series.reserve_exact(table.columns.len());
-            for column in std::mem::take(&mut table.columns) {
-                if let Some(labels) = labels(table.dictionary, column.ordinal) {
-                    push_series(&mut series, labels, column, &rows);
-                }
-            }
-        }
-        _ => {
-            let columns = gather(tables, &mappings, labels);
-            series.reserve_exact(columns.len());
-            for (labels, column) in columns {
-                push_series(&mut series, labels, column, &rows);
-            }
-        }
-    }
-    GroupSlice {
-        group,
-        rows,
-        series,
-    }
-}
-
-/// Appends `column` of `rows` to `all`, unless it has no sample.
-#[inline(always)]
-fn push_series(
-    all: &mut Vec<SeriesSlice>,
-    labels: &Labels,
-    mut column: Column,
-    rows: &[RowHeader],
-) {
-    if column.rows.as_range().is_none() {
-        column = sort_rows(column);
-    }
-    if column.rows.is_empty() {
-        return;
-    }
-    let sample_time = |(time, row): (i64, u32)| match time {
-        OWN_TIME => rows[row as usize].at,
-        time => Timestamp::from_millis(time),
-    };
-    let times = if column.times.contains(&OWN_TIME) {
-        (column.times.into_iter().zip(&column.rows).map(sample_time)).collect()
-    } else {
-        // This reuses the memory, and copies nothing.
-        column
-            .times
-            .into_iter()
-            .map(Timestamp::from_millis)
-            .collect()
-    };
-    all.push(SeriesSlice {
-        labels: labels.clone(),
-        rows: column.rows,
-        values: column.values,
-        times,
-        histograms: column.histograms,
-        starts: column.starts,
-        omitted: column.omitted,
-    });
 }
 
 /// Sorts the samples of `column` by row; the order of samples of the same row stays. Most columns are sorted already.

@@ -92,15 +92,11 @@ impl Tombstone {
         if group.is_pushed() && table.position > position {
             return false;
         }
-        let last_slot = if group.is_pushed() {
-            Timestamp::MAX
-        } else {
-            Timestamp::from_millis(position)
-        };
+        let last_slot = Timestamp::from_millis(position);
         let mut has_deleted = false;
         for column in &mut table.columns {
             if labels(column.ordinal).is_some_and(|labels| self.selects(labels)) {
-                has_deleted |= delete_samples(column, &table.rows, self.range, last_slot);
+                has_deleted |= delete_samples(group, column, &table.rows, self.range, last_slot);
             }
         }
         has_deleted
@@ -172,9 +168,10 @@ impl Tombstone {
     }
 }
 
-/// Replaces the samples of `column` in `range` by [`model::DELETED_NAN`], except those in rows with a slot after `last_slot`.
+/// Replaces the samples of `column` in `range` by [`model::DELETED_NAN`], except those in scraped rows with a slot after `last_slot`.
 /// Returns true if there were any.
 pub(crate) fn delete_samples(
+    group: GroupKey,
     column: &mut Column,
     rows: &[RowHeader],
     range: TimeRange,
@@ -188,7 +185,7 @@ pub(crate) fn delete_samples(
             None | Some(&OWN_TIME) => row.at,
             Some(millis) => Timestamp::from_millis(*millis),
         };
-        if row.slot <= last_slot && range.contains(at) {
+        if (group.is_pushed() || row.slot <= last_slot) && range.contains(at) {
             column.delete(i);
             has_deleted = true;
         }

@@ -1,5 +1,5 @@
 //! Collects the blocks of one group from several packs, and merges them.
-use model::{Deletion, DynSort as _, GroupKey, GroupSlice, Labels, Timestamp, Windows};
+use model::{Deletion, DynSort as _, GroupKey, GroupSlice, Labels, Windows};
 
 use super::{
     Obstacle, damaged,
@@ -7,9 +7,8 @@ use super::{
 };
 use crate::{
     block::{BlockHead, OrdinalSet, PackedRows, summary},
-    db::slots_around,
     row::{DictionaryId, Ordinal},
-    table::{Column, RowRange, Table, interleaved, slice, union},
+    table::{Column, RowRange, Table, slices},
     thin::{self, MIN_ROWS_PER_EDGE, Thinner},
     tombstone::delete_samples,
 };
@@ -50,10 +49,7 @@ impl<'p> Gathered<'p> {
             let rows = &sealed.rows;
             let near = match self.wanted {
                 RowRange::Times(range) if !head.bounds.overlaps(range) => continue,
-                RowRange::Times(range) if !self.key.is_pushed() => {
-                    rows.with_slots_in(slots_around(range))
-                }
-                RowRange::Times(range) | RowRange::Slots(range) => rows.with_slots_in(range),
+                wanted => rows.with_slots_in(wanted.slots_of(self.key)),
             };
             if near.is_empty() {
                 continue;
@@ -84,14 +80,15 @@ impl<'p> Gathered<'p> {
 
     fn delete(&self, table: &mut Table, deletions: &[Deletion]) {
         for deletion in deletions {
-            let last_slot = if self.key.is_pushed() {
-                Timestamp::MAX
-            } else {
-                deletion.committed
-            };
             for column in &mut table.columns {
                 if deletion.selects(self.labels[column.ordinal.0 as usize]) {
-                    delete_samples(column, &table.rows, deletion.range, last_slot);
+                    delete_samples(
+                        self.key,
+                        column,
+                        &table.rows,
+                        deletion.range,
+                        deletion.committed,
+                    );
                 }
             }
         }
@@ -155,18 +152,7 @@ impl<'p> Gathered<'p> {
             ..
         } = self;
         let labels = |_, ordinal: Ordinal| labels.get(ordinal.0 as usize).copied();
-        let (RowRange::Times(range) | RowRange::Slots(range)) = wanted;
-        let is_query = matches!(wanted, RowRange::Times(_));
-        let mut slices = if !key.is_pushed() {
-            vec![slice(key, tables, wanted, labels)]
-        } else if is_query && interleaved::are_interleaved(&tables) {
-            let all = interleaved::by_series(tables, labels).into_iter();
-            all.filter_map(|tables| union::slice(key, tables, range, labels))
-                .collect()
-        } else {
-            Vec::from_iter(union::slice(key, tables, range, labels))
-        };
-        slices.retain(|slice| !(slice.rows.is_empty() || is_query && slice.series.is_empty()));
+        let mut slices = slices(key, tables, wanted, labels);
         for slice in &mut slices {
             slice.series.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
         }

@@ -1,6 +1,7 @@
 //! Takes the tables of many timelines apart for a query. Their union would have to sort about a row for each sample.
 use std::collections::BTreeMap;
 
+use foldhash::HashMap;
 use model::{Labels, Presence, Timestamp};
 
 use super::{Column, Table};
@@ -39,18 +40,29 @@ pub(crate) fn are_interleaved(tables: &[Table]) -> bool {
 }
 
 /// Returns the tables of each series, which have only its rows, in the order of the labels. `labels` returns the labels of a column.
-pub(crate) fn by_series<'a>(
+pub(super) fn by_series<'a>(
     tables: Vec<Table>,
     labels: impl Fn(DictionaryId, Ordinal) -> Option<&'a Labels>,
-) -> Vec<Vec<Table>> {
+) -> impl Iterator<Item = Vec<Table>> {
     // The series of a single dictionary may have been reduced to equal labels.
     let has_one_dictionary = tables
         .windows(2)
         .all(|pair| pair[0].dictionary == pair[1].dictionary);
-    let mut all: BTreeMap<(&Labels, Option<u32>), Vec<Table>> = BTreeMap::new();
+    // The index in `all` of each series. Only its first column compares labels.
+    let mut by_labels: BTreeMap<(&Labels, Option<u32>), usize> = BTreeMap::new();
+    let mut by_ordinal: HashMap<(DictionaryId, Ordinal), Option<usize>> = HashMap::default();
+    let mut all: Vec<Vec<Table>> = Vec::new();
     for mut table in tables {
         while let Some(column) = table.columns.pop() {
-            let Some(labels) = labels(table.dictionary, column.ordinal) else {
+            let find = || {
+                let labels = labels(table.dictionary, column.ordinal)?;
+                let key = (labels, has_one_dictionary.then_some(column.ordinal.0));
+                let index = *by_labels.entry(key).or_insert(all.len());
+                all.resize_with(by_labels.len(), Vec::new);
+                Some(index)
+            };
+            let known = by_ordinal.entry((table.dictionary, column.ordinal));
+            let Some(index) = *known.or_insert_with(find) else {
                 continue;
             };
             let rows = if table.columns.is_empty() && column.rows.len() == table.rows.len() {
@@ -62,17 +74,18 @@ pub(crate) fn by_series<'a>(
                     .map(|row| table.rows[row as usize])
                     .collect()
             };
-            let key = (labels, has_one_dictionary.then_some(column.ordinal.0));
             let columns = vec![Column {
                 rows: Presence::from_range(0..rows.len() as u32),
                 ..column
             }];
-            all.entry(key).or_default().push(Table {
+            all[index].push(Table {
                 rows,
                 columns,
                 ..table
             });
         }
     }
-    all.into_values().collect()
+    by_labels
+        .into_values()
+        .map(move |index| std::mem::take(&mut all[index]))
 }

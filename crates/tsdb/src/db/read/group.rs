@@ -15,7 +15,7 @@ use crate::{
     db::state::{families::slots_around, volumes::Volumes},
     error::TsdbError,
     row::{DictionaryId, Ordinal},
-    table::{RowRange, Table, interleaved, slice, union},
+    table::{RowRange, Table, slice, slices},
 };
 
 /// The selected series of a group, with their labels and their data outside of volumes.
@@ -205,24 +205,17 @@ impl<'r> GroupRead<'r> {
             labels.hide_deleted(&view.tombstones, group, table);
         }
         let labels = |dictionary, ordinal| labels.get(dictionary, ordinal);
-        if layout == Layout::Divisible && group.is_pushed() && interleaved::are_interleaved(&tables)
-        {
-            let all = interleaved::by_series(tables, labels).into_iter();
-            return Ok(all
-                .filter_map(|tables| union::slice(group, tables, range, labels))
-                .collect());
-        }
-        let mut slice = if group.is_pushed() {
-            union::slice(group, tables, range, labels)
-        } else {
-            let slice = slice(group, tables, RowRange::Times(range), labels);
-            (!slice.series.is_empty()).then_some(slice)
+        let mut merged = match layout {
+            Layout::OneSlice => {
+                Vec::from_iter(slice(group, tables, RowRange::Times(range), labels))
+            }
+            Layout::Divisible => slices(group, tables, RowRange::Times(range), labels),
         };
-        if has_blocks && let Some(slice) = &mut slice {
+        for slice in merged.iter_mut().filter(|_| has_blocks) {
             // Blocks store buckets in an order of their own, which results must not show.
             slice.series.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
         }
-        Ok(slice.into_iter().collect())
+        Ok(merged)
     }
 }
 

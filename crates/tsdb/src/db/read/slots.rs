@@ -14,7 +14,7 @@ use crate::{
     },
     error::TsdbError,
     keys::FamilyKind,
-    table::{Column, RowRange, slice, union},
+    table::{Column, RowRange, slice},
 };
 
 impl Tsdb {
@@ -70,17 +70,14 @@ impl StoreReader<'_> {
         for table in &mut tables {
             labels.hide_deleted(tombstones, group, table);
         }
-        let has_all_labels = labels.has_all(&selection);
+        // A scraped row without some of its series would replace whole ones.
+        let are_all_usable = group.is_pushed() || labels.has_all(&selection);
         let labels = |dictionary, ordinal| labels.get(dictionary, ordinal);
-        if group.is_pushed() {
-            return Ok(union::slice(group, tables, slots, labels));
-        }
         tables.retain(|table| {
             let has_labels = |column: &Column| labels(table.dictionary, column.ordinal).is_some();
-            has_all_labels || table.columns.iter().all(has_labels)
+            are_all_usable || table.columns.iter().all(has_labels)
         });
-        let slice = slice(group, tables, RowRange::Slots(slots), labels);
-        Ok((!slice.rows.is_empty()).then_some(slice))
+        Ok(slice(group, tables, RowRange::Slots(slots), labels))
     }
 
     /// Returns the groups of each shard that `is_wanted` which may have data with slots in `range`, each with the days of that data.

@@ -10,7 +10,6 @@ use crate::{
     },
     db::state::{
         damage::{MISSING_CHUNK, unless_corrupt},
-        families::slots_around,
         stored_block::{LABELS, StoredBlock},
         volumes::OpenVolume,
     },
@@ -66,17 +65,11 @@ impl StoreReader<'_> {
                 continue;
             };
             let rows = &sealed.rows;
-            let near = rows.with_slots_in(if group.is_pushed() {
-                range
-            } else {
-                slots_around(range)
-            });
-            let windows = read
-                .windows
-                .filter(|_| read.whole_until < bounds.start() && is_alone(group, rows, tables));
-            if let Some(windows) = windows
+            let near = rows.with_slots_in(RowRange::Times(range).slots_of(group));
+            if let Some(windows) = read.windows.filter(|_| read.whole_until < bounds.start())
                 && let Some(edges) =
                     windows.edges(bounds, near.len() / min_rows_per_edge(&block, read.wanted))
+                && is_alone(group, rows, tables)
                 && let Some(columns) = self.thinned(&block, rows, read.wanted, windows, edges)?
             {
                 tables.push(block.own(thin::table(group, rows, columns)));

@@ -178,14 +178,9 @@ impl Tombstones {
     ) {
         let deletions = Arc::clone(&self.state.read().deletions);
         for deletion in deletions.iter().filter(|d| d.number > applied) {
-            let last_slot = if group.is_pushed() {
-                Timestamp::MAX
-            } else {
-                deletion.committed
-            };
             for (labels, column) in &mut *columns {
                 if deletion.selects(labels) {
-                    delete_samples(column, rows, deletion.range, last_slot);
+                    delete_samples(group, column, rows, deletion.range, deletion.committed);
                 }
             }
         }

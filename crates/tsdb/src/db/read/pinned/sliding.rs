@@ -199,16 +199,7 @@ impl SlidingRead<'_> {
             CACHED => cached_labels.get(ordinal.0 as usize),
             _ => read.labels.get(dictionary, ordinal),
         };
-        if group.is_pushed() {
-            return table::union::slice(group, read.tables, range, labels);
-        }
-        Some(table::slice(
-            group,
-            read.tables,
-            RowRange::Times(range),
-            labels,
-        ))
-        .filter(|slice| !slice.series.is_empty())
+        table::slice(group, read.tables, RowRange::Times(range), labels)
     }
 
     /// Reads and thins the stored parts. Returns `None` if that is impossible, or would not pay.
