@@ -32,7 +32,8 @@ pub struct Groups<'g, R> {
     pub keys: &'g [GroupKey],
     /// The sizes of the bundles with which `keys` begins. The other groups stand alone.
     pub bundle_sizes: &'g [u32],
-    /// Whether to evaluate the [nested cut](Plan::nested_cut_of), since no other group has a series for one of its inner results.
+    /// Whether to evaluate the outer aggregation, too ([`Plan::nested_cut_of`]). This requires that no other group contributes to the
+    /// results of the inner aggregation over these groups.
     pub is_nested: bool,
     /// Returns the number of series that the index lists for a selection and a group.
     pub n_series: &'g (dyn Fn(usize, GroupKey) -> u64 + Sync),

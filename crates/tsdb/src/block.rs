@@ -107,7 +107,7 @@ pub(crate) struct BlockHead {
     pub(crate) bounds: TimeRange,
     pub(crate) compression: Compression,
     pub(crate) sealed: Option<Arc<SealedHead>>,
-    /// The stored head of a striped block, which takes a tenth of the memory of [`Self::rows`].
+    /// Set if the block is striped: its head as it is stored. Caches keep these bytes, which are smaller than [`Self::rows`].
     pub(crate) striped: Option<Arc<[u8]>>,
     /// The number of columns in a chunk.
     chunk_len: usize,

@@ -85,7 +85,7 @@ impl Session {
                 let parts = answer.messages.map_ok(Part::Summarize).boxed();
                 (pushdown.service.versions(answer.coverage), parts)
             }
-            // The answer to `Summarize` has named the versions.
+            // The querier ignores these versions, since it has those of the `Summarize` that created the pin.
             Call::Read(request) => {
                 let parts = pushdown.groups(request)?.map_ok(Part::Read).boxed();
                 (v1::Versions::default(), parts)

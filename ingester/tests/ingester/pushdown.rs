@@ -21,7 +21,7 @@ async fn ingester() -> Harness {
     harness
 }
 
-/// Returns a client in another process than the ingester.
+/// Returns a client that calls the ingester by gRPC, although both run in this process.
 fn client(harness: &Harness, sessions: &Sessions, node: NodeId) -> IngesterClient {
     let coverages = &CoverageCache::default();
     let components = Components {

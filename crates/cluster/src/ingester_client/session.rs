@@ -27,9 +27,9 @@ use tonic::{Code, Response, Status, Streaming};
 use super::IngesterClient;
 use crate::coverage_cache::versions_in;
 
-/// The number of sessions with one ingester that wait for another call.
+/// The largest number of idle sessions that are kept open with one ingester.
 const MAX_IDLE: usize = 24;
-/// A session ends after a larger answer, since both sides would keep their buffers for it.
+/// A session is closed after an answer of more bytes than this, since both sides would otherwise keep large buffers.
 const MAX_ANSWER_BYTES: usize = 64 << 10;
 
 /// The idle sessions of a process. Clones share them.

@@ -48,7 +48,7 @@ pub(super) fn by_series<'a>(
     let has_one_dictionary = tables
         .windows(2)
         .all(|pair| pair[0].dictionary == pair[1].dictionary);
-    // The index in `all` of each series. Only its first column compares labels.
+    // Both maps give the index of a series in `all`. The slower look-up by labels is needed only once for each ordinal.
     let mut by_labels: BTreeMap<(&Labels, Option<u32>), usize> = BTreeMap::new();
     let mut by_ordinal: HashMap<(DictionaryId, Ordinal), Option<usize>> = HashMap::default();
     let mut all: Vec<Vec<Table>> = Vec::new();

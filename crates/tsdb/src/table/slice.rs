@@ -74,7 +74,8 @@ pub(crate) fn slice<'a>(
     (!is_empty).then_some(slice)
 }
 
-/// Like [`slice()`], but a query gets a slice for each pushed series with times of its own. These must not be merged with another replica.
+/// Like [`slice()`], but for a query, pushed series with different timestamps get a slice each.
+/// The result must not be merged with the slices of another replica.
 pub(crate) fn slices<'a>(
     group: GroupKey,
     tables: Vec<Table>,

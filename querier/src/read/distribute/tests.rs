@@ -195,7 +195,8 @@ async fn a_nested_aggregation_has_the_result_of_merging_all_replicas() {
     );
 }
 
-/// Checks random queries of the grammar's `symbol`. Returns in how many the states of a cut that `counts` were merged.
+/// Checks random queries that the grammar derives from `symbol`. Returns the number of queries that merged several states of one cut,
+/// among the cuts that `counts` accepts.
 async fn check_divided(symbol: &str, counts: fn(&Plan, usize) -> bool) -> u64 {
     let mut n_merged = 0;
     for seed in 0..n_seeds() {
