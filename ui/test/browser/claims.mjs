@@ -55,7 +55,8 @@ const CLAIMS = {
     ["/cluster", "h1", /^Every shard is there\. One process keeps one copy/],
   ],
   // The counter rises by ten a second. Over five minutes, its rate would be below two.
-  newJob: [["/", ".groups tbody tr:has-text('busy') td:nth-child(3)", /^(9|10|11)(\.\d+)?$/]],
+  // The column with the line appears once a step has a value, so the selector counts only the columns of figures.
+  newJob: [["/", ".groups tbody tr:has-text('busy') td:nth-child(2 of .num)", /^(9|10|11)(\.\d+)?$/]],
   failingAlertmanager: [
     ["/", "h1", "Alerts may not reach you."],
     ["/", NOTES, /^Alertmanager Alerts may not arrive/],
