@@ -82,6 +82,9 @@ pub struct Args {
     /// The pleiades binary. The default is the one in the directory of this program.
     #[arg(long)]
     pleiades: Option<PathBuf>,
+    /// Another pleiades binary, which gets the last columns. If it has an older storage format, it needs --history imported or pushed.
+    #[arg(long, requires = "age")]
+    baseline: Option<PathBuf>,
     /// Keep the data and the logs of the systems, and print where they are.
     #[arg(long)]
     keep: bool,
@@ -114,11 +117,22 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
             Setup::Prometheus => Server::Single(find(System::Prometheus).await?),
             Setup::Pleiades => Server::Single(find(System::Pleiades).await?),
             Setup::Cluster => Server::Cluster(find(System::Pleiades).await?),
-Setup::VictoriaMetrics => {
-ensure!(args.aged.age.is_some(), "victoria-metrics needs --age, because it cannot record the series that dashboards read");
-Server::Single(find(System::VictoriaMetrics).await?)
-}
+            Setup::VictoriaMetrics => {
+                ensure!(
+                    args.aged.age.is_some(),
+                    "victoria-metrics needs --age, because it cannot record the series that dashboards read"
+                );
+                Server::Single(find(System::VictoriaMetrics).await?)
+            }
         });
+    }
+    if let Some(binary) = &args.baseline {
+        let baseline = Installation::find(System::Pleiades, Some(binary)).await?;
+        systems.extend(args.systems.iter().filter_map(|setup| match setup {
+            Setup::Pleiades => Some(Server::Single(baseline.clone())),
+            Setup::Cluster => Some(Server::Cluster(baseline.clone())),
+            Setup::Prometheus | Setup::VictoriaMetrics => None,
+        }));
     }
     let cluster = Cluster {
         n_nodes: args.nodes.get() + args.unscraped_nodes,

@@ -128,7 +128,7 @@ pub(super) async fn run(
     let past = dashboards::screens(trial, age, interval, end);
     let comparison = Comparison::of(&systems, &past).await?;
     let current = dashboards::screens(trial, age, interval, live_end);
-    let costs = dashboards::measure(&systems, &current, args.repeat).await;
+    let costs = dashboards::measure(&systems, &current, args.repeat).await?;
     print_line(&table(servers, &costs).to_string());
     comparison.report()
 }

@@ -1,5 +1,5 @@
 //! Times the dashboards over an hour, a day and the whole age: their first load, and their refreshes.
-use std::{collections::BTreeSet, num::NonZeroU32, sync::Arc, thread};
+use std::{collections::BTreeSet, num::NonZeroU32, ops::Range, sync::Arc, thread};
 
 use harness::Query;
 use model::{Millis, Timestamp, format_duration};
@@ -62,17 +62,58 @@ pub(super) fn screens<'t>(
     screens
 }
 
-/// Returns the median times of each screen in each system. If a query fails, it prints the error and leaves these figures out.
+/// Returns the median times of each screen in each system, and the peak of its memory meanwhile.
+/// If a query fails, it prints the error and leaves these figures out.
 pub(super) async fn measure(
     systems: &[RunningSystem],
     screens: &[Screen<'_>],
     repeat: NonZeroU32,
-) -> Vec<Costs> {
+) -> anyhow::Result<Vec<Costs>> {
+    let n = repeat.get();
     let mut costs = vec![Costs::new(); systems.len()];
+    for system in systems {
+        system.receiver.reset_peak()?;
+    }
     for screen in screens {
-        for (system, costs) in systems.iter().zip(&mut costs) {
-            match measure_screen(system, screen, repeat.get()).await {
-                Ok(more) => costs.extend(more),
+        in_turns(systems, screen, 2 * n..2 * n + 1, Cache::Used).await?;
+        let first = in_turns(systems, screen, 0..n, Cache::Bypassed).await?;
+        let refresh = in_turns(systems, screen, n..2 * n, Cache::Used).await?;
+        let _busy_loop = start_busy_loop();
+        let busy = in_turns(systems, screen, 0..n, Cache::Used).await?;
+        for (i, costs) in costs.iter_mut().enumerate() {
+            let cpu = |time: LoadTime| time.cpu_millis;
+            let figures = [
+                ("load, CPU ms", first[i].map(cpu)),
+                ("load, wall ms", first[i].map(|time| time.wall_millis)),
+                ("refresh, CPU ms", refresh[i].map(cpu)),
+                ("refresh beside a busy loop, CPU ms", busy[i].map(cpu)),
+            ];
+            for (what, millis) in figures {
+                costs.extend(millis.map(|millis| (format!("{}: {what}", screen.name), millis)));
+            }
+        }
+    }
+    for (system, costs) in systems.iter().zip(&mut costs) {
+        costs.push(("peak memory, MiB".to_owned(), system.peak_mebibytes()?));
+    }
+    Ok(costs)
+}
+
+/// Loads the screen at each of the times that `refreshes` name, the earliest first, and returns the medians of each system that never failed.
+///
+/// The systems take turns after each load, because the speed of a virtual machine drifts within minutes.
+async fn in_turns(
+    systems: &[RunningSystem],
+    screen: &Screen<'_>,
+    refreshes: Range<u32>,
+    cache: Cache,
+) -> anyhow::Result<Vec<Option<LoadTime>>> {
+    let mut times = vec![Vec::new(); systems.len()];
+    for n_later in refreshes.clone().rev() {
+        let queries = screen.queries(n_later)?;
+        for (system, times) in systems.iter().zip(&mut times) {
+            match load(&system.receiver, &queries, cache).await {
+                Ok(time) => times.push(time),
                 Err(error) => print_line(&format!(
                     "{} fails in {}: {error:#}",
                     screen.name, system.receiver.name
@@ -80,39 +121,13 @@ pub(super) async fn measure(
             }
         }
     }
-    costs
-}
-
-async fn measure_screen(
-    system: &RunningSystem,
-    screen: &Screen<'_>,
-    n: u32,
-) -> anyhow::Result<Costs> {
-    // Loads the screen at each of the times that `refreshes` name, the earliest first.
-    let median_of = async |refreshes: std::ops::Range<u32>, cache: Cache| {
-        let mut times = Vec::new();
-        for n_later in refreshes.rev() {
-            times.push(load(&system.receiver, &screen.queries(n_later)?, cache).await?);
-        }
-        anyhow::Ok(LoadTime {
+    let medians = times.iter().map(|times| {
+        (times.len() == refreshes.len()).then(|| LoadTime {
             cpu_millis: median(times.iter().map(|time| time.cpu_millis).collect()),
             wall_millis: median(times.iter().map(|time| time.wall_millis).collect()),
         })
-    };
-    median_of(2 * n..2 * n + 1, Cache::Used).await?;
-    let first = median_of(0..n, Cache::Bypassed).await?;
-    let refresh = median_of(n..2 * n, Cache::Used).await?;
-    let _busy_loop = start_busy_loop();
-    let busy = median_of(0..n, Cache::Used).await?;
-    let figures = [
-        ("load, CPU ms", first.cpu_millis),
-        ("load, wall ms", first.wall_millis),
-        ("refresh, CPU ms", refresh.cpu_millis),
-        ("refresh beside a busy loop, CPU ms", busy.cpu_millis),
-    ];
-    Ok(figures
-        .map(|(what, millis)| (format!("{}: {what}", screen.name), millis))
-        .into())
+    });
+    Ok(medians.collect())
 }
 
 /// Keeps a core busy until the result is dropped, so that some members of a cluster answer late.
