@@ -11,6 +11,7 @@
 //! (`crates/tsdb/src/block/chain.rs`). Segments and gRPC use encodings that are faster to read.
 mod builder;
 mod chain;
+pub(crate) mod deleted;
 mod explicit_times;
 mod order;
 mod ordinal_set;
@@ -59,6 +60,8 @@ const INLINE: u8 = 1;
 const EXPLICIT_TIMES: u8 = 2;
 /// The block is striped, and the number of columns in a chunk follows the ordinals.
 const STRIPED: u8 = 4;
+/// The list of the [`deleted`] columns follows the flags.
+const DELETED: u8 = 8;
 
 /// The samples of a column have the times of their rows.
 const TIMES_OWN: u8 = 0;
@@ -103,6 +106,8 @@ pub(crate) struct BlockHead {
     pub(crate) rows: Vec<RowHeader>,
     /// The ordinals of the columns, in the order of the columns; each `chunk_len` of them are a chunk.
     pub(crate) ordinals: Arc<[u32]>,
+    /// The ordinals of the [`deleted`] columns, ascending.
+    pub(crate) deleted: Box<[u32]>,
     /// From the earliest to the latest time of any row or sample.
     pub(crate) bounds: TimeRange,
     pub(crate) compression: Compression,
@@ -133,7 +138,7 @@ impl BlockHead {
     /// Decodes the head of a block.
     pub(crate) fn decode(head: &[u8]) -> Result<Self, DecodeError> {
         let (compression, mut reader) = open(head)?;
-        let flags = reader.u8()?;
+        let (flags, deleted) = deleted::read_flags(&mut reader)?;
         let rows = PackedRows::decode(&mut reader)?;
         let bounds = match flags & EXPLICIT_TIMES {
             0 => rows.bounds(),
@@ -178,6 +183,7 @@ impl BlockHead {
             lazy: false,
             rows,
             ordinals,
+            deleted: deleted.iter().collect(),
             bounds,
             compression,
             sealed,
@@ -194,6 +200,7 @@ impl BlockHead {
             lazy: false,
             rows,
             ordinals: Arc::default(),
+            deleted: Box::default(),
             bounds: TimeRange::ALL,
             compression: Compression::Small,
             sealed: None,

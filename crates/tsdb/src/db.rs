@@ -221,6 +221,7 @@ impl Tsdb {
         load_head(&db)?;
         db.prepare_sealing()?;
         db.resume_indexing()?;
+        db.mark_dormant()?;
         for kind in [FamilyKind::Blocks, FamilyKind::Index] {
             db.families
                 .spans(kind)

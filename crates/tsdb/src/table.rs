@@ -159,6 +159,14 @@ impl Column {
         self.starts.remove(i);
     }
 
+    /// Returns true if the column has no sample but deleted ones.
+    pub(crate) fn is_deleted(&self) -> bool {
+        let values = &self.values;
+        let are_deleted = |numbers: &[f64]| numbers.iter().copied().all(model::is_deleted_nan);
+        // The first two conditions spare nearly all columns their decoding.
+        are_deleted(values.tail()) && !values.are_finite() && are_deleted(&values.to_numbers())
+    }
+
     /// Returns a column without samples that has room for `n`.
     pub(crate) fn with_capacity(ordinal: Ordinal, n: usize) -> Self {
         Self {

@@ -1,9 +1,10 @@
 //! Encodes blocks.
 use model::{GroupKey, RowHeader, TimeRange, Timestamp};
+use roaring::RoaringBitmap;
 
 use super::{
     CHUNK, Compression, EXPLICIT_TIMES, EXTRAS, EncodedBlock, INLINE, PackedRows, STRIPED,
-    SealedHead, TIMES_OWN, TIMES_SAME, chain,
+    SealedHead, TIMES_OWN, TIMES_SAME, chain, deleted,
     explicit_times::{self, Lenders},
     summary::Summarizer,
 };
@@ -25,6 +26,7 @@ pub(crate) struct BlockBuilder {
     rows: Vec<RowHeader>,
     compression: Compression,
     ordinals: Vec<i64>,
+    deleted: RoaringBitmap,
     bounds: TimeRange,
     has_explicit_times: bool,
     /// The number of columns in a chunk, if the block is striped.
@@ -63,6 +65,7 @@ impl BlockBuilder {
             rows,
             compression,
             ordinals: Vec::new(),
+            deleted: RoaringBitmap::new(),
             has_explicit_times: false,
             stripe_len: None,
             chunks: Vec::new(),
@@ -112,6 +115,17 @@ impl BlockBuilder {
         &self.rows
     }
 
+    /// Iterates over the ordinals of the columns so far, without the [deleted](Self::deleted) ones.
+    pub(crate) fn listed(&self) -> impl Iterator<Item = u32> {
+        let ordinals = self.ordinals.iter().map(|ordinal| *ordinal as u32);
+        ordinals.filter(|ordinal| !self.deleted.contains(*ordinal))
+    }
+
+    /// Returns the ordinals of the columns so far whose samples are all deleted.
+    pub(crate) fn deleted(&self) -> &RoaringBitmap {
+        &self.deleted
+    }
+
     /// Adds the hash of some samples to the digest of a sealed block.
     pub(crate) fn add_to_digest(&mut self, hash: u64) {
         if let Some(Sealing { head, .. }) = &mut self.sealing {
@@ -122,6 +136,10 @@ impl BlockBuilder {
     /// Appends a column, which must have a sample.
     pub(crate) fn push(&mut self, column: Column) {
         self.ordinals.push(i64::from(column.ordinal.0));
+        // Sealed blocks also travel to ingesters of earlier releases, which do not know the list.
+        if self.sealing.is_none() && column.is_deleted() {
+            self.deleted.insert(column.ordinal.0);
+        }
         self.extend_bounds(&column);
         self.pending.push(column);
         if self.pending.len() > self.chunk_len() {
@@ -202,12 +220,11 @@ impl BlockBuilder {
             self.finish_chunk();
         }
         let stripe_len = self.stripe_len.filter(|_| !inline);
-        let mut dst = vec![
-            self.compression as u8,
-            u8::from(inline) * INLINE
-                + u8::from(self.has_explicit_times) * EXPLICIT_TIMES
-                + u8::from(stripe_len.is_some()) * STRIPED,
-        ];
+        let mut dst = vec![self.compression as u8];
+        let flags = u8::from(inline) * INLINE
+            + u8::from(self.has_explicit_times) * EXPLICIT_TIMES
+            + u8::from(stripe_len.is_some()) * STRIPED;
+        deleted::put_flags(&mut dst, flags, &self.deleted);
         PackedRows::pack(&self.rows).encode(&mut dst);
         if self.has_explicit_times {
             put_varint(&mut dst, self.bounds.start().as_millis());

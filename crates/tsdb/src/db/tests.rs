@@ -315,6 +315,7 @@ mod churn;
 mod clock;
 mod concurrent;
 mod damage;
+mod deleted_labels;
 mod deletes;
 mod differential;
 mod extras;

@@ -28,7 +28,9 @@ pub(crate) struct SeriesRef {
 pub(crate) struct ActiveIndex {
     pub(super) names: BTreeMap<Box<str>, Values>,
     all: RoaringBitmap,
-    /// The series whose samples are all compacted. Label queries find them in the indexes of their days.
+    /// The number of series that were ever added.
+    pub(crate) n_added: u64,
+    /// The series whose samples are all compacted or deleted. Label queries find them in the indexes of their days.
     pub(crate) dormant: RoaringBitmap,
     /// By series ID. The entries of free IDs are unspecified.
     refs: Vec<(DictionaryId, Ordinal)>,
@@ -68,6 +70,7 @@ impl ActiveIndex {
             return;
         }
         self.version += 1;
+        self.n_added += n_new as u64;
         dictionary.last_growth = (self.version, from);
         let mut ids = self.allocate_ids(n_new);
         // Bitmaps are filled fastest in ascending order.

@@ -44,13 +44,13 @@ pub struct LabelUsage {
 }
 
 impl ActiveIndex {
-    /// Returns the series of the groups that `wanted` accepts. Unless `selectors` is empty, they must match one of these.
+    /// Returns the series of the groups that `wanted` accepts, without dormant ones. Unless `selectors` is empty, they must match one of these.
     pub(crate) fn counted(
         &self,
         wanted: impl Fn(GroupKey) -> bool,
         selectors: &[Vec<Matcher>],
     ) -> RoaringBitmap {
-        let ids: RoaringBitmap = self.ids_of(wanted).collect();
+        let ids = RoaringBitmap::from_iter(self.ids_of(wanted)) - &self.dormant;
         let selected = selectors.iter().map(|matchers| self.matching(matchers));
         match selected.reduce(|all, more| all | more) {
             Some(selected) => ids & selected,

@@ -376,16 +376,6 @@ impl<'a> DayIndex<'a> {
         Ok(contents)
     }
 
-    /// Returns all series of the index.
-    pub(crate) fn all_series(&self) -> Result<SeriesSet, TsdbError> {
-        let mut present = SeriesSet::new();
-        for run in self.series_runs()? {
-            let dictionary = (run.group, run.dictionary);
-            *present.entry(dictionary).or_default() |= run.ordinals;
-        }
-        Ok(present)
-    }
-
     /// Returns the entries that add those series of `present` to the index that it lacks, and the periods of all.
     ///
     /// `labels` returns the labels of series of a dictionary by ascending ordinal, without those that are lost.

@@ -10,7 +10,7 @@ use std::{
     },
 };
 
-use model::{Deletion, GroupKey, Labels, Millis, RowHeader, Timestamp};
+use model::{Deletion, GroupKey, Labels, RowHeader};
 use parking_lot::RwLock;
 use store::{Batch, KeyRange, Store};
 
@@ -205,21 +205,4 @@ impl Tombstones {
 
 fn key(number: u64) -> Vec<u8> {
     [PREFIX, &number.to_be_bytes()].concat()
-}
-
-/// Returns true if the column of the series `labels` can be removed from a block whose first row is at `first`.
-///
-/// All its samples must be deleted, and also those shortly before the block. Otherwise the absence of the series from the block would look
-/// like its end.
-pub(crate) fn is_removable(
-    tombstones: &TombstoneSet,
-    labels: &Labels,
-    first: Timestamp,
-    column: &Column,
-) -> bool {
-    /// The time before a block within which its group surely has another row.
-    const MAX_ROW_DISTANCE: Millis = Millis::from_seconds(3600);
-    let covers = |t: &Tombstone| t.range.start() + MAX_ROW_DISTANCE <= first && t.selects(labels);
-    tombstones.values().any(covers)
-        && (column.values.to_numbers().iter()).all(|value| model::is_deleted_nan(*value))
 }

@@ -324,6 +324,10 @@ impl Tsdb {
             ordinal, column, ..
         } in &columns
         {
+            if column.is_deleted() {
+                series.add_deleted((*group, dictionary.id), [ordinal.0]);
+                continue;
+            }
             let mut own = column.rows.iter().filter(|row| is_new(*row));
             let slot = |row: u32| TimeRange::at(rows[row as usize].slot);
             // The last row of the column may be stored already, or belong to a later day.

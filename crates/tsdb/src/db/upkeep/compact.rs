@@ -16,15 +16,15 @@ use crate::{
         read::{series_labels::SeriesLabels, store_reader::ReadPurpose},
         state::{
             stored_block::{BlockId, StoredBlock},
-            tombstones::{TombstoneSet, is_removable},
+            tombstones::TombstoneSet,
         },
     },
-    error::{ErrorKind, TsdbError},
-    index::{PresentSeries, SeriesSet},
+    error::TsdbError,
+    index::PresentSeries,
     keys::FamilyKind,
     pushed::MAX_RUNS,
     row::DictionaryId,
-    table::{self, Column, Table, timelines},
+    table::{self, Table, timelines},
     volume::IndexId,
 };
 
@@ -68,7 +68,6 @@ impl Tsdb {
         let day = FamilyKind::Blocks.span_at(FamilyKind::Segments.start(period));
         let mut entries = BlockEntries {
             db: self,
-            indexed: self.indexed_series(day)?,
             family: &family,
             groups: groups.iter().copied().collect(),
             pending: VecDeque::new(),
@@ -114,29 +113,11 @@ impl Tsdb {
         self.families.remove(&FamilyKind::Segments.family(period))
     }
 
-    /// Returns the series in the index of `day`. The result is empty if there are no tombstones, as it is needed only
-    /// for them.
-    fn indexed_series(&self, day: i64) -> Result<SeriesSet, TsdbError> {
-        if self.tombstones.current().is_empty() {
-            return Ok(SeriesSet::new());
-        }
-        match self.families.index(IndexId::Day(day)).all_series() {
-            Err(error) if error.kind() == ErrorKind::Corrupt => {
-                self.damage.mark_index_damaged(IndexId::Day(day), &error);
-                Ok(SeriesSet::new())
-            }
-            series => series,
-        }
-    }
-
     /// Returns the blocks that replace the segments of `group` in `family`, and adds their series to `series`.
-    ///
-    /// `indexed` are the series in the day's index.
     fn compact_group(
         &self,
         family: &str,
         group: GroupKey,
-        indexed: &SeriesSet,
         series: &mut PresentSeries,
         skipped: &mut Vec<SkippedEntry>,
     ) -> Result<Vec<(BlockId, EncodedBlock)>, TsdbError> {
@@ -151,7 +132,6 @@ impl Tsdb {
         }
         skipped.extend(SkippedEntry::all(Some(group), reader.take_skipped()));
         let tombstones = self.tombstones.current();
-        let none_indexed = RoaringBitmap::new();
         let mut blocks = Vec::new();
         for (dictionary, segments) in by_dictionary {
             let ordinals: RoaringBitmap = segments
@@ -175,14 +155,12 @@ impl Tsdb {
             };
             let key = (group, dictionary);
             let deletions = Deletions {
-                indexed: indexed.get(&key).unwrap_or(&none_indexed),
                 tombstones: &tombstones,
                 labels: &labels,
             };
             for part in split_into_blocks(segments, group.is_pushed()) {
                 let mut errors = Vec::new();
-                let (present, merged) =
-                    self.merge_segments(&part, &order, &deletions, &mut errors)?;
+                let merged = self.merge_segments(&part, &order, &deletions, &mut errors)?;
                 if !errors.is_empty() && !group.is_pushed() {
                     // Rows that lost some of their series would pass for whole ones. The segments stay as they are, so that a
                     // transfer can replace the damaged ones.
@@ -195,7 +173,10 @@ impl Tsdb {
                     continue;
                 }
                 skipped.extend(SkippedEntry::all(Some(group), errors));
-                series.add(key, FamilyKind::range_of(family), present);
+                for block in &merged {
+                    series.add(key, FamilyKind::range_of(family), block.listed());
+                    series.add_deleted(key, block.deleted());
+                }
                 let positions = part.iter().map(|segment| segment.id.position);
                 let position = positions.max().expect("a block has segments");
                 for (end, block) in merged.into_iter().map(BlockBuilder::finish) {
@@ -230,15 +211,14 @@ impl Tsdb {
         Ok(order)
     }
 
-    /// Merges segments of one dictionary into a block for each timeline, with columns in the given order. Returns the ordinals of the
-    /// blocks, and the blocks.
+    /// Merges segments of one dictionary into a block for each timeline, with columns in the given order.
     fn merge_segments(
         &self,
         segments: &[StoredBlock],
         order: &[u32],
         deletions: &Deletions<'_>,
         errors: &mut Vec<TsdbError>,
-    ) -> Result<(RoaringBitmap, Vec<BlockBuilder>), TsdbError> {
+    ) -> Result<Vec<BlockBuilder>, TsdbError> {
         let mut read = |wanted: &RoaringBitmap| {
             let tables = segments.iter().map(|segment| {
                 let (columns, damaged) = self
@@ -260,12 +240,6 @@ impl Tsdb {
             table::concat
         };
         let rows = concat(read(&RoaringBitmap::new())?).rows;
-        let dictionary = segments.first().map(|segment| segment.id.dictionary);
-        let first = dictionary.zip(rows.first().map(|row| row.at));
-        let is_deleted = |column: &Column| {
-            first.is_some_and(|(dictionary, at)| deletions.cover(dictionary, at, column))
-        };
-        let mut present = RoaringBitmap::new();
         let mut builder = BlockBuilder::new(rows.clone(), Compression::Small);
         // The dictionary of a pushed group is a page, which has few enough columns to hold them all.
         let mut page = Table {
@@ -277,9 +251,7 @@ impl Tsdb {
             let columns = concat(read(&wanted)?).columns;
             let mut columns: BTreeMap<u32, _> =
                 columns.into_iter().map(|c| (c.ordinal.0, c)).collect();
-            let in_order = ordinals.iter().filter_map(|o| columns.remove(o));
-            for column in in_order.filter(|column| !is_deleted(column)) {
-                present.insert(column.ordinal.0);
+            for column in ordinals.iter().filter_map(|o| columns.remove(o)) {
                 if is_pushed {
                     page.columns.push(column);
                 } else {
@@ -288,7 +260,7 @@ impl Tsdb {
             }
         }
         if !is_pushed {
-            return Ok((present, vec![builder]));
+            return Ok(vec![builder]);
         }
         let timelines = timelines::split(page);
         let n_timelines = timelines.len();
@@ -298,7 +270,7 @@ impl Tsdb {
             columns.into_iter().for_each(|column| builder.push(column));
             builder
         };
-        Ok((present, timelines.into_iter().map(build).collect()))
+        Ok(timelines.into_iter().map(build).collect())
     }
 }
 
@@ -333,26 +305,13 @@ fn split_into_blocks(mut segments: Segments, is_pushed: bool) -> Vec<Segments> {
 
 /// The deletions that concern the series of one dictionary.
 struct Deletions<'a> {
-    /// The series in the day's index. They keep their columns, since an index never shrinks.
-    indexed: &'a RoaringBitmap,
     tombstones: &'a TombstoneSet,
     labels: &'a SeriesLabels,
-}
-
-impl Deletions<'_> {
-    /// Returns true if a column can be removed from a block whose first row is at `first`.
-    fn cover(&self, dictionary: DictionaryId, first: Timestamp, column: &Column) -> bool {
-        let labels = self.labels.get(dictionary, column.ordinal);
-        !self.indexed.contains(column.ordinal.0)
-            && labels.is_some_and(|labels| is_removable(self.tombstones, labels, first, column))
-    }
 }
 
 /// Compacts a family of segments group by group and returns the entries of all blocks in the order of their keys.
 struct BlockEntries<'a> {
     db: &'a Tsdb,
-    /// The series in the day's index.
-    indexed: SeriesSet,
     family: &'a str,
     /// The groups that are not compacted yet.
     groups: VecDeque<GroupKey>,
@@ -375,13 +334,10 @@ impl Iterator for BlockEntries<'_> {
                 return Some(Ok(entry));
             }
             let group = self.groups.pop_front()?;
-            match self.db.compact_group(
-                self.family,
-                group,
-                &self.indexed,
-                &mut self.series,
-                &mut self.skipped,
-            ) {
+            match self
+                .db
+                .compact_group(self.family, group, &mut self.series, &mut self.skipped)
+            {
                 Ok(blocks) => {
                     self.n_blocks += blocks.len();
                     let blocks = blocks.into_iter().flat_map(|(id, b)| id.entries(b));

@@ -196,6 +196,7 @@ pub(crate) fn add_block(series: &mut PresentSeries, id: BlockId, head: &BlockHea
     match sealed.and_then(|sealed| sealed.lifetimes(head.ordinals.len())) {
         Some(lifetimes) => (ordinals.zip(lifetimes))
             .for_each(|(ordinal, slots)| series.add(dictionary, slots, [ordinal])),
-        None => series.add(dictionary, head.slots(), ordinals),
+        None => series.add(dictionary, head.slots(), head.listed()),
     }
+    series.add_deleted(dictionary, head.deleted.iter().copied());
 }

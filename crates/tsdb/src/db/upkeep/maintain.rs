@@ -235,7 +235,7 @@ impl Tsdb {
         Ok(stats)
     }
 
-    /// Removes the deleted samples from disk, and then the tombstones.
+    /// Removes the deleted samples from disk, and then the tombstones. Label queries no longer list series without other samples.
     ///
     /// # Errors
     /// An error of the store. The tombstones then remain, and the call can be repeated.
@@ -252,7 +252,12 @@ impl Tsdb {
                 });
             }
         }
-        self.remove_deleted(&tombstones)
+        for index in self.remove_deleted(&tombstones)? {
+            self.build_index(index)?;
+        }
+        self.mark_dormant()?;
+        self.tombstones
+            .forget(&self.families, |number, _| tombstones.contains_key(&number))
     }
 
     /// Takes a step of sealing. Returns true if more may be due.

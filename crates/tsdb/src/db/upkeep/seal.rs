@@ -10,6 +10,7 @@ mod group;
 mod job;
 pub(crate) mod merged;
 mod plan;
+mod predecessors;
 pub(crate) mod sources;
 
 use std::{

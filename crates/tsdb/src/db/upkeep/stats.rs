@@ -36,6 +36,8 @@ pub struct Stats {
 /// What a database has counted since it was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
+    /// Series that were added to memory, also by the start.
+    pub series: u64,
     /// Rows that were appended.
     pub rows: u64,
     /// Samples that were appended.
@@ -94,11 +96,15 @@ impl Tsdb {
     pub fn stats(&self) -> Stats {
         let counters = &self.counters;
         let rejected = |reason| (reason, counters.rejected_samples(reason).load(Relaxed));
+        let index = self.head.index.read();
+        let (n_series, n_added) = (index.len(), index.n_added);
+        drop(index);
         let mut stats = Stats {
-            n_series: self.head.index.read().len(),
+            n_series,
             n_unsealed_days: counters.unsealed_days.load(Relaxed),
             time_range: self.times.range(),
             totals: Totals {
+                series: n_added,
                 rows: counters.rows.load(Relaxed),
                 samples: counters.samples.load(Relaxed),
                 rows_rejected: counters.rejected_rows.load(Relaxed),

@@ -12,17 +12,22 @@ use roaring::RoaringBitmap;
 use store::Batch;
 
 use crate::{
-    block::BlockHead,
+    block::{BlockHead, deleted},
     db::{
         Tsdb,
         read::{select::GroupSelection, series_labels::SeriesLabels, store_reader::ReadPurpose},
-        state::{stored_block::StoredBlock, tombstones::TombstoneSet, volumes::Shelf},
+        state::{
+            stored_block::{HEAD, StoredBlock},
+            tombstones::TombstoneSet,
+            volumes::Shelf,
+        },
     },
     error::TsdbError,
     index::matching,
     keys::FamilyKind,
     row::DictionaryId,
     tombstone::Tombstone,
+    volume::IndexId,
 };
 
 /// The size at which rewritten chunks are stored.
@@ -54,12 +59,17 @@ impl Tsdb {
         Ok(())
     }
 
-    /// Removes the samples that `tombstones` cover from segments and blocks, and then the tombstones. No volume may have such samples. The
-    /// caller must hold the lock of maintenance.
-    pub(crate) fn remove_deleted(&self, tombstones: &TombstoneSet) -> Result<(), TsdbError> {
+    /// Removes the samples that `tombstones` cover from segments and blocks. No volume may have such samples. The caller must hold the lock
+    /// of maintenance.
+    ///
+    /// Returns the indexes of the days that may list series without samples now.
+    pub(crate) fn remove_deleted(
+        &self,
+        tombstones: &TombstoneSet,
+    ) -> Result<BTreeSet<IndexId>, TsdbError> {
         let ranges = tombstones.values().map(|tombstone| tombstone.range);
         let Some(range) = ranges.reduce(TimeRange::union) else {
-            return Ok(());
+            return Ok(BTreeSet::new());
         };
         let mut groups: BTreeMap<GroupKey, GroupSelection> = BTreeMap::new();
         let (mut damage, no_volumes) = (Vec::new(), Shelf::default());
@@ -94,8 +104,8 @@ impl Tsdb {
         for family in changed_families {
             self.store.compact(&family)?;
         }
-        self.tombstones
-            .forget(&self.families, |number, _| tombstones.contains_key(&number))
+        let days = self.indexes(&no_volumes, range);
+        Ok(days.filter(|_| !groups.is_empty()).collect())
     }
 
     /// Applies one deletion. The caller must hold the lock of maintenance.
@@ -181,12 +191,15 @@ impl Tsdb {
             let Some(selected) = selection.get(&id.dictionary) else {
                 continue;
             };
+            let mut emptied = RoaringBitmap::new();
             for (chunk, ordinals) in chunks_to_clean(head, selected) {
                 let (columns, mut errors) = reader.decode(&block, &ordinals)?;
                 let mut table = block.table(columns);
                 if let Some(error) = errors.pop() {
                     reader.skip(error);
                 } else if labels.hide_deleted(tombstones, group, &mut table) {
+                    let deleted = table.columns.iter().filter(|column| column.is_deleted());
+                    emptied.extend(deleted.map(|column| column.ordinal.0));
                     let (key, value) = id.replaced_columns(head, chunk, table.columns);
                     (n_bytes, has_changes) = (n_bytes + value.len(), true);
                     batch.put(family, key, value);
@@ -197,6 +210,14 @@ impl Tsdb {
                     self.families.write(std::mem::take(&mut batch))?;
                     n_bytes = 0;
                 }
+            }
+            // A head with its columns inside was built anew above.
+            if !head.is_inline() && !emptied.is_empty() {
+                let key = id.key(HEAD).bytes();
+                let stored = self.store.get(family, &key)?.unwrap_or_default();
+                let corrupt = |source| TsdbError::corrupt(family, id.description(), source);
+                let value = deleted::add_to_head(&stored, &emptied).map_err(corrupt)?;
+                batch.put(family, key, value);
             }
         }
         if !batch.is_empty() {

@@ -1,4 +1,4 @@
-//! Finds the series in memory whose samples are all compacted, so that label queries list them only for their periods.
+//! Finds the series in memory whose samples are all compacted or deleted, so that label queries list them only for their periods.
 //!
 //! A dictionary keeps a vanished series until most of its series are unused, which takes days for kube-state-metrics.
 use model::GroupKey;
@@ -69,7 +69,7 @@ fn absent(dictionary: &Dictionary, is_present: impl Fn(usize) -> bool) -> Roarin
         .collect()
 }
 
-/// Returns those `ordinals` of a dictionary that certainly have no column in a segment.
+/// Returns those `ordinals` of a dictionary that certainly have no sample in a segment.
 fn without_segments(
     db: &Tsdb,
     group: GroupKey,
@@ -86,8 +86,7 @@ fn without_segments(
         {
             if id.dictionary == dictionary && !ordinals.is_empty() {
                 let wanted = OrdinalSet::from(&ordinals);
-                ordinals -=
-                    RoaringBitmap::from_iter(head.ordinals.iter().filter(|o| wanted.contains(**o)));
+                ordinals -= RoaringBitmap::from_iter(head.listed().filter(|o| wanted.contains(*o)));
             }
         }
     }

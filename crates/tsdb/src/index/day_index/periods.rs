@@ -30,6 +30,19 @@ impl PresentSeries {
         series.or_default().extend(ordinals);
     }
 
+    /// Adds series whose samples are all deleted. Selections find them, but label queries, which go by periods, do not.
+    pub(crate) fn add_deleted(
+        &mut self,
+        dictionary: (GroupKey, DictionaryId),
+        ordinals: impl IntoIterator<Item = u32>,
+    ) {
+        const NO_PERIODS: (i64, i64) = (1, 0);
+        for ordinal in ordinals {
+            let series = self.0.entry(NO_PERIODS).or_default();
+            series.entry(dictionary).or_default().insert(ordinal);
+        }
+    }
+
     pub(crate) fn is_empty(&self) -> bool {
         self.0.is_empty()
     }

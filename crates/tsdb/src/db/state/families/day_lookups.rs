@@ -234,7 +234,9 @@ pub(crate) fn periods_of(index: IndexId, range: TimeRange) -> Periods {
     let (all, slots) = (index.range(), slots_around(range));
     let (first, last) = (slots.start().max(all.start()), slots.end().min(all.end()));
     let periods = (period(first), period(last));
-    (periods != (period(all.start()), period(all.end()))).then_some(periods)
+    let is_whole = periods == (period(all.start()), period(all.end()));
+    // The index of a day also has deleted series, which are in none of its periods.
+    (!is_whole || matches!(index, IndexId::Day(_))).then_some(periods)
 }
 
 #[cfg(test)]

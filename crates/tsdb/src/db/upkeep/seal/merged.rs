@@ -1,12 +1,12 @@
 //! Divides the merged rows of a group into the blocks that a volume or a pack gets.
 use model::{DynSort as _, GroupKey, Labels, RowHeader, TimeRange, Timestamp};
 
-use super::sources::{Source, Sources};
+use super::{
+    predecessors::Predecessors,
+    sources::{Source, Sources},
+};
 use crate::{
-    db::{
-        Tsdb, read::store_reader::ReadPurpose, state::tombstones::is_removable,
-        upkeep::compact::MAX_ROWS,
-    },
+    db::{Tsdb, read::store_reader::ReadPurpose, upkeep::compact::MAX_ROWS},
     error::TsdbError,
     keys::FamilyKind,
     table::{Column, RowRange, timelines::Timeline},
@@ -82,10 +82,11 @@ impl Load {
         } else {
             SAMPLES_AT_ONCE
         };
+        let mut predecessors = Predecessors::new(sources.db, rows[0].at);
         for series in series.chunks(n_at_once / rows.len()) {
             for column in sources.columns(rows, series)? {
                 let labels = &sources.series[column.ordinal.0 as usize].labels;
-                if !is_removable(&sources.tombstones, labels, rows[0].at, &column) {
+                if !column.is_deleted() || predecessors.include(labels)? {
                     visit(labels, column)?;
                 }
             }

@@ -50,6 +50,7 @@ pub(crate) struct SourceSeries {
 
 /// The sources of some days, and the series in them.
 pub(crate) struct Sources<'d> {
+    pub(super) db: &'d Tsdb,
     reader: StoreReader<'d>,
     group: GroupKey,
     /// In the order in which their samples were stored.
@@ -57,7 +58,7 @@ pub(crate) struct Sources<'d> {
     /// The indexes of the blocks of each dictionary.
     by_dictionary: HashMap<DictionaryId, Vec<usize>>,
     labels: SeriesLabels,
-    pub(crate) tombstones: TombstoneSet,
+    tombstones: TombstoneSet,
     /// In the order of the new columns.
     pub(crate) series: Vec<SourceSeries>,
     /// The index into `series` of each place.
@@ -137,6 +138,7 @@ impl<'d> Sources<'d> {
             numbered.flat_map(|(index, one)| one.places.iter().map(move |place| (*place, index)));
         Ok(Self {
             indexes: indexes.collect(),
+            db,
             reader,
             group,
             blocks,
