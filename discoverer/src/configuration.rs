@@ -86,6 +86,7 @@ pub(crate) struct Reloader {
     pub(crate) group: Group,
     pub(crate) leases: LeaseTable,
     pub(crate) metrics: Arc<Metrics>,
+    pub(crate) clock: Arc<dyn runtime::Clock>,
     /// Why the files were rejected when they were last read, without secrets.
     pub(crate) last_error: Arc<Mutex<Option<String>>>,
     /// The teams file with which this process has started, until the group has decided about it.
@@ -150,7 +151,7 @@ impl Reloader {
     /// Records the outcome of a reload.
     fn record(&self, error: Option<&ConfigurationError>) {
         *self.last_error.lock() = error.map(public_error::text);
-        self.metrics.reloaded(error.is_none());
+        self.metrics.reloaded(error.is_none(), self.clock.now());
     }
 
     async fn commit(&self, bundle: ConfigBundle) -> Result<u64, ReloadError> {

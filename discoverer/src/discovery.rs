@@ -89,6 +89,7 @@ pub(crate) async fn run(
         if version > 0 {
             let found = providers.job_groups(&config);
             let alertmanager_groups = providers.alertmanager_groups(&config);
+            metrics.failed(&config, |section| providers.has_failed(section));
             metrics.found(
                 &config,
                 &found,

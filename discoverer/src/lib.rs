@@ -162,6 +162,7 @@ pub fn run(
         let reloader = Reloader {
             teams_of_start: watch::Sender::new(config_source.valid_teams().await),
             last_error: Arc::default(),
+            clock: Arc::clone(&components.clock),
             source: config_source,
             group: group.clone(),
             leases: leases.clone(),

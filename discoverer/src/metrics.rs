@@ -1,7 +1,7 @@
 //! Metrics of a discoverer.
 use std::sync::{Arc, atomic::AtomicU64};
 
-use model::Millis;
+use model::{Millis, Timestamp};
 use operator::{Generated, Kind};
 use prometheus_client::{
     encoding::EncodeLabelSet,
@@ -77,6 +77,7 @@ pub(crate) struct Metrics {
     pub(crate) skipped: Gauge,
     pub(crate) skipped_parts: Gauge,
     reload_successful: Gauge<f64, AtomicU64>,
+    reload_time: Gauge<f64, AtomicU64>,
     pub(crate) assignments: Counter,
     pub(crate) discovery: Arc<discovery::Metrics>,
     watched: Family<KindLabel, Gauge>,
@@ -105,6 +106,7 @@ targets: r.add("pleiades_discoverer_targets", "Targets to scrape that the leader
 skipped: r.add("pleiades_discoverer_skipped_discovery_configs", "Discovery mechanisms of the configuration that are skipped because they are not supported"),
 skipped_parts: r.add("pleiades_operator_skipped", "Jobs and rule files of valid objects that are skipped because they conflict with prometheus.yml"),
 reload_successful: r.add("prometheus_config_last_reload_successful", "1 if the configuration files were valid when they were last read"),
+reload_time: r.add("prometheus_config_last_reload_success_timestamp_seconds", "When this discoverer last accepted the configuration files: at its start, or in a reload"),
 assignments: r.add("pleiades_discoverer_assignment_messages", "Assignment messages sent to ingesters"),
 watched: r.add("pleiades_operator_watched", "1 if all objects of the kind are known, 0 if the kind is not installed or may not be read"),
 selected: r.add("pleiades_operator_selected", "Objects of the kind that the manifest selects, including rejected ones"),
@@ -209,7 +211,10 @@ discovery: Arc::new(discovery::Metrics::new(r)),
     }
 
     /// Records whether a reload succeeded.
-    pub(crate) fn reloaded(&self, successful: bool) {
+    pub(crate) fn reloaded(&self, successful: bool, now: Timestamp) {
+        if successful {
+            self.reload_time.set(now.as_seconds());
+        }
         self.reload_successful.set(f64::from(u8::from(successful)));
     }
 

@@ -1,11 +1,12 @@
 //! Periodic statistics: for heartbeats, for metrics, and for the limits of series.
 use std::{
     collections::{BTreeMap, HashSet},
-    sync::Arc,
+    sync::{Arc, atomic::AtomicU64},
     time::Duration,
 };
 
 use cluster::Load;
+use model::{TimeRange, Timestamp};
 use parking_lot::Mutex;
 use prometheus_client::{
     encoding::EncodeLabelSet,
@@ -94,6 +95,12 @@ struct JobLabel {
 /// The gauges that describe the database and the targets.
 pub(crate) struct LoadMetrics {
     series: Gauge,
+    created_series: Counter,
+    removed_series: Counter,
+    oldest_seconds: Gauge<f64, AtomicU64>,
+    oldest_millis: Gauge<f64, AtomicU64>,
+    newest_seconds: Gauge<f64, AtomicU64>,
+    newest_millis: Gauge<f64, AtomicU64>,
     active_series: Gauge,
     groups: Gauge,
     damaged: Gauge,
@@ -109,6 +116,36 @@ impl LoadMetrics {
     pub(crate) fn new(r: &mut Registrar) -> Self {
         Self {
             series: r.add_both("series", "prometheus_tsdb_head_series", "Series in memory"),
+            created_series: r.add_as(
+                "prometheus_tsdb_head_series_created",
+                "Series that have entered memory",
+                Counter::default(),
+            ),
+            removed_series: r.add_as(
+                "prometheus_tsdb_head_series_removed",
+                "Series that have left memory",
+                Counter::default(),
+            ),
+            oldest_seconds: r.add_as(
+                "prometheus_tsdb_lowest_timestamp_seconds",
+                "Time at which the samples on the disk begin",
+                Gauge::default(),
+            ),
+            oldest_millis: r.add_as(
+                "prometheus_tsdb_lowest_timestamp",
+                "Time at which the samples on the disk begin, in milliseconds",
+                Gauge::default(),
+            ),
+            newest_seconds: r.add_as(
+                "prometheus_tsdb_head_max_time_seconds",
+                "Time of the newest sample",
+                Gauge::default(),
+            ),
+            newest_millis: r.add_as(
+                "prometheus_tsdb_head_max_time",
+                "Time of the newest sample, in milliseconds",
+                Gauge::default(),
+            ),
             active_series: r.add("active_series", "Series in the newest rows of their groups"),
             groups: r.add("groups", "Groups of series in memory"),
             damaged: r.add(
@@ -123,8 +160,9 @@ impl LoadMetrics {
                 "unsealed_days",
                 "Days that have ended and wait to be sealed",
             ),
-            file_bytes: r.add(
+            file_bytes: r.add_both(
                 "file_bytes",
+                "prometheus_tsdb_storage_blocks_bytes",
                 "Size of the store's files without its write-ahead log",
             ),
             write_buffer_bytes: r.add("write_buffer_bytes", "Memory of the store's write buffers"),
@@ -139,11 +177,20 @@ impl LoadMetrics {
 
     fn set(&self, stats: &Stats, targets: &[Arc<TargetState>]) {
         self.series.set(stats.n_series as i64);
+        let advance = |counter: &Counter, total: u64| counter.inc_by(total - counter.get());
+        advance(&self.created_series, stats.totals.series);
+        advance(&self.removed_series, stats.totals.series - stats.n_series);
+        advance(&self.sealed_days, stats.totals.sealed_days);
+        // Without samples, these have the extreme values, as in Prometheus.
+        let oldest = stats.time_range.map_or(Timestamp::MAX, TimeRange::start);
+        let newest = stats.time_range.map_or(Timestamp::MIN, TimeRange::end);
+        self.oldest_seconds.set(oldest.as_seconds());
+        self.oldest_millis.set(oldest.as_millis() as f64);
+        self.newest_seconds.set(newest.as_seconds());
+        self.newest_millis.set(newest.as_millis() as f64);
         self.active_series.set(stats.n_active_series as i64);
         self.groups.set(stats.n_groups as i64);
         self.damaged.set(stats.totals.damaged as i64);
-        self.sealed_days
-            .inc_by(stats.totals.sealed_days - self.sealed_days.get());
         self.unsealed_days.set(stats.n_unsealed_days as i64);
         let store = &stats.store;
         self.file_bytes.set(store.file_bytes as i64);

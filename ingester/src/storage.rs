@@ -5,6 +5,7 @@ mod maintenance;
 pub(crate) mod metadata;
 pub(crate) mod pieces;
 mod read_only;
+pub(crate) mod report;
 mod retention;
 mod snapshots;
 pub(crate) mod state;
@@ -64,6 +65,8 @@ pub(crate) struct Storage {
     saving_coverage: tokio::sync::Mutex<()>,
     /// True while rows cannot be stored.
     appends_fail: AtomicBool,
+    /// False until a configuration has set the retention.
+    knows_retention: AtomicBool,
 }
 
 /// The metrics of writes to the storage.
@@ -81,6 +84,8 @@ pub(crate) struct StorageMetrics {
     sync_duration: Histogram,
     maintain_duration: Histogram,
     failures: Counter,
+    maintenance_failures: Counter,
+    log_failures: Counter,
     retention_seconds: Gauge<f64, AtomicU64>,
     retention_bytes: Gauge,
     delayed_seconds: Gauge<f64, AtomicU64>,
@@ -129,6 +134,16 @@ impl StorageMetrics {
             failures: r.add(
                 "storage_failures",
                 "Syncs, maintenance runs and writes of exemplars that failed",
+            ),
+            maintenance_failures: r.add_as(
+                "prometheus_tsdb_compactions_failed",
+                "Maintenance runs that failed to flush, compact, seal or drop data",
+                Counter::default(),
+            ),
+            log_failures: r.add_as(
+                "prometheus_tsdb_wal_writes_failed",
+                "Scraped rows that could not be written to the log, and periodic syncs of it that failed",
+                Counter::default(),
             ),
             delayed_seconds: r.add("retention_delayed_seconds", "Time range of the samples beyond the retention whose deletion is delayed, or 0"),
             deletion_time: r.add("retention_deletion_timestamp_seconds", "Time at which the delayed deletion begins if the ingester keeps running, or 0"),
@@ -261,6 +276,7 @@ impl Storage {
             archive,
             saving_coverage: tokio::sync::Mutex::default(),
             appends_fail: AtomicBool::new(false),
+            knows_retention: AtomicBool::new(false),
         };
         storage.record_beginning();
         storage.report_full_disk();
@@ -439,6 +455,7 @@ impl Storage {
             return self.coverage().miss(group, slot..slot + Millis::new(1));
         }
         self.metrics.append_failures.inc();
+        self.metrics.log_failures.inc();
         self.coverage().lose_rows();
         if !self.appends_fail.swap(true, Ordering::Relaxed) {
             error!(%group, %error, "storing rows failed");

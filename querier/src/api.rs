@@ -16,6 +16,7 @@ mod exemplars;
 mod explanation;
 mod features;
 mod federate;
+mod form;
 mod import;
 mod labels;
 mod lifecycle;
@@ -34,6 +35,7 @@ mod remote_read;
 mod replay;
 mod reply;
 mod result;
+mod retention;
 mod routes;
 mod routing;
 mod rule_check;
@@ -47,6 +49,7 @@ mod targets;
 mod trace;
 mod tree;
 mod tsdb;
+mod unrouted;
 mod usage;
 mod whoami;
 mod write;
@@ -54,7 +57,7 @@ mod write;
 use std::{ops::Deref, sync::Arc};
 
 use ::cluster::Discoverers;
-use axum::{Router, http::StatusCode, middleware, routing::get};
+use axum::{Router, middleware, routing::get};
 use model::Timestamp;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -122,6 +125,10 @@ pub(crate) fn router(api: Arc<Api>, probes: Router) -> Router {
             None => others = others.route(route.path, route.handler),
         }
     }
+    // A browser asks with OPTIONS before it learns that a path is unknown.
+    let v1 = v1
+        .fallback(unrouted::wrong_path)
+        .method_not_allowed_fallback(unrouted::wrong_method);
     let (v1, guard) = (v1.layer(cors), Arc::clone(&api));
     others
         .nest("/api/v1", v1.clone())
@@ -132,9 +139,10 @@ pub(crate) fn router(api: Arc<Api>, probes: Router) -> Router {
         .route("/-/quit", get(lifecycle::wrong_method))
         .route("/runbooks/{name}", get(crate::runbooks::runbook))
         .merge(crate::page::router())
-        .fallback(async || (StatusCode::NOT_FOUND, "404 page not found\n"))
+        .fallback(unrouted::wrong_path)
         .with_state(api)
         .merge(probes)
+        .method_not_allowed_fallback(unrouted::wrong_method)
         .layer(middleware::from_fn_with_state(
             guard,
             admission::guard_others,

@@ -55,7 +55,7 @@ use tokio_util::sync::CancellationToken;
 use crate::{
     access::{Access, Guard},
     api::{Api, ApiState, Notifications, Receiver},
-    metrics::{AccessMetrics, Metrics, WriteMetrics},
+    metrics::{AccessMetrics, HttpMetrics, Metrics, WriteMetrics},
     query::{Engine, View},
 };
 
@@ -105,6 +105,7 @@ pub fn run(
             settings.is_teams_dry_run,
             AccessMetrics::new(&mut registry),
         ));
+        let http_metrics = HttpMetrics::new(&mut registry);
         let _exposed = components.exposed.add(registry);
         let readiness = Readiness::default();
         let probes = base_router(&components, readiness.clone());
@@ -121,16 +122,19 @@ pub fn run(
             engine.reader.ingesters.clone().follow_catalogs(),
         );
 
+        let ready = http_metrics.ready.clone();
         tasks.spawn("readiness", move |stop| async move {
             tokio::select! {
                 biased;
                 () = stop.cancelled() => {}
                 () = until_ready => {
+                    ready.set(1);
                     readiness.set(true);
                     tracing::info!("server is ready to receive web requests");
                 }
             }
             stop.cancelled().await;
+            ready.set(0);
             readiness.set(false);
             Ok::<_, TaskError>(())
         });
@@ -172,7 +176,8 @@ pub fn run(
             access: Access::default(),
             shared,
         };
-        let (router, http) = (api::router(Arc::new(api), probes), listeners.http);
+        let router = http_metrics.observe(api::router(Arc::new(api), probes));
+        let http = listeners.http;
         tasks.spawn("http", |stop| {
             http.with_further_logins().serve(router, stop)
         });

@@ -1,5 +1,6 @@
 //! The metrics of a querier.
 mod engine;
+mod http;
 
 use std::sync::atomic::AtomicU64;
 
@@ -11,6 +12,7 @@ use prometheus_client::{
 use runtime::Register as _;
 
 use self::engine::EngineMetrics;
+pub(crate) use self::http::HttpMetrics;
 
 /// How a query ended.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, EncodeLabelValue)]

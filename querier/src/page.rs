@@ -18,7 +18,7 @@ use flate2::read::GzDecoder;
 
 /// The paths that show the page, which chooses the view by the path. Some are Prometheus' names for a view, since links in alerts
 /// use them.
-const PATHS: [&str; 17] = [
+pub(crate) const PATHS: [&str; 17] = [
     "/",
     "/alertmanager-discovery",
     "/alerts",

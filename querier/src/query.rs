@@ -356,6 +356,10 @@ impl Engine {
             Ok((promql::plan(&expr, steps, &options)?, expr))
         };
         let (mut plan, expr) = self.parse_by(&query.text, deadline, plan).await??;
+        // A timer would not stop a query that never waits.
+        if deadline <= Instant::now() {
+            return Err(QueryError::Timeout("query queue"));
+        }
         if !query.is_ordered && plan.order == ResultOrder::ByLabels {
             plan.order = ResultOrder::Unspecified;
         }

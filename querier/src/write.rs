@@ -32,7 +32,7 @@ pub(crate) struct ValidatedRequest {
     pub(crate) push: Push,
     /// The number of samples to write.
     pub(crate) n_samples: u64,
-    /// The number of samples of series with invalid labels, which Prometheus drops silently.
+    /// The number of rejected samples whose series have invalid labels.
     pub(crate) n_invalid: u64,
     /// The number of rejected samples.
     pub(crate) n_refused: u64,
@@ -88,7 +88,9 @@ impl<'a> Validator<'a> {
         let has_metadata_labels = self.settings.has_metadata_labels;
         let keeps_labels =
             version == Version::V1 && self.settings.ha.is_none() && self.team.is_none();
+        let mut has_series = false;
         let mut add = |labels: &[u8], series: &mut TimeSeries| {
+            has_series = true;
             if keeps_labels {
                 self.add(labels, series, None)
             } else {
@@ -101,11 +103,11 @@ impl<'a> Validator<'a> {
             })?,
             Version::V2 => remote::read_v2(&request, has_metadata_labels, reserve, add)?,
         };
+        if !has_series && has_series_of_other_version(&request, version, reserve) {
+            self.valid.reject(0, || format!("the header Content-Type stands for {version}, but the body has the other version of remote write"));
+        }
         if self.copied.is_empty() {
             self.copied = request;
-        }
-        if version == Version::V2 && self.valid.n_invalid > 0 {
-            self.valid.reject(0, || LabelsError::Invalid.to_string());
         }
         Ok(self.finish(metadata))
     }
@@ -246,7 +248,10 @@ impl<'a> Validator<'a> {
                 }
             }
             Err(LabelsError::Fields(error)) => return Err(error),
-            Err(LabelsError::Invalid) => valid.n_invalid += n_samples as u64,
+            Err(error @ LabelsError::Invalid) => {
+                valid.n_invalid += n_samples as u64;
+                valid.reject(n_samples, || format!("{error}, got {}", as_sent(encoded)));
+            }
             Err(error @ LabelsError::TooLarge) => valid.reject(n_samples, || error.to_string()),
         }
         Ok(())
@@ -264,6 +269,37 @@ impl<'a> Validator<'a> {
         self.valid.push.metadata = metadata.into_iter().map(message).collect();
         self.valid
     }
+}
+
+/// The versions share no field, so a message of one looks like an empty message of the other.
+fn has_series_of_other_version(
+    request: &[u8],
+    version: Version,
+    reserve: &mut Reserve<'_>,
+) -> bool {
+    let mut has_series = false;
+    let mut note = || {
+        has_series = true;
+        Ok(())
+    };
+    let _ = match version {
+        Version::V1 => remote::read_v2(request, false, reserve, |_, _| note()),
+        Version::V2 => remote::read(request, reserve, |_| note()),
+    };
+    has_series
+}
+
+/// Describes invalid labels, with any repeated names.
+fn as_sent(encoded: &[u8]) -> String {
+    const MAX_BYTES: usize = 1000;
+    let text = |bytes: &[u8]| model::quote::quote(&String::from_utf8_lossy(bytes));
+    let pairs = remote::label_pairs(encoded).unwrap_or_default().into_iter();
+    let pairs = pairs
+        .take(MAX_BYTES)
+        .map(|(name, value)| format!("{}={}", text(name), text(value)));
+    let mut all = Vec::from_iter(pairs).join(", ");
+    all.truncate(all.floor_char_boundary(MAX_BYTES));
+    format!("{{{all}}}")
 }
 
 /// Returns true if `series` has only floats, up to the time `latest`, and fits into [`KnownSeries`].

@@ -239,7 +239,11 @@ impl Sink for Committer<'_> {
             return;
         }
         let (metrics, group, rule) = (&evaluator.metrics, &group.config.name, &rule.name);
-        metrics.count_evaluation(self.group);
+        metrics.count_evaluation(
+            self.group,
+            evaluation.state.progress.took,
+            evaluation.templates,
+        );
         match (evaluation.error, evaluation.template_error) {
             (Some(EvaluationError::Waiting(_)), _) | (None, None) => {}
             (Some(error), _) => {

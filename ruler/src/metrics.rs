@@ -1,7 +1,10 @@
 //! Metrics of a ruler, with the names of Prometheus where they exist.
-use std::{sync::atomic::AtomicU64, time::Duration};
+use std::{
+    sync::{Arc, atomic::AtomicU64},
+    time::Duration,
+};
 
-use model::Timestamp;
+use model::{Millis, Timestamp};
 use prometheus_client::{
     encoding::EncodeLabelSet,
     metrics::{
@@ -12,8 +15,8 @@ use prometheus_client::{
     },
     registry::Registry,
 };
-use rules::Group;
-use runtime::Register as _;
+use rules::{Group, TemplateCounts};
+use runtime::{Register as _, Summary};
 
 /// The label with the file and the name of a group.
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -46,6 +49,10 @@ pub(crate) struct Metrics {
     evaluations: GroupCounter,
     evaluation_failures: GroupCounter,
     iteration_seconds: Histogram,
+    /// The registry cannot expose it.
+    pub(crate) evaluation_seconds: Arc<Summary>,
+    templates: Counter,
+    template_failures: Counter,
     pub(crate) samples: Counter,
     pub(crate) samples_dropped: Counter,
     pub(crate) write_retries: Counter,
@@ -59,6 +66,7 @@ pub(crate) struct Metrics {
     pub(crate) alerts_sent: Family<AlertmanagerLabel, Counter>,
     pub(crate) alerts_dropped: Family<AlertmanagerLabel, Counter>,
     pub(crate) notification_errors: Family<AlertmanagerLabel, Counter>,
+    pub(crate) notification_seconds: Family<AlertmanagerLabel, Histogram>,
     pub(crate) queued: Family<AlertmanagerLabel, Gauge>,
     pub(crate) queue_capacity: Gauge,
     pub(crate) alertmanagers: Gauge,
@@ -85,6 +93,23 @@ impl Metrics {
                 "prometheus_rule_group_duration_seconds",
                 "How long evaluations of groups took",
                 Histogram::new(exponential_buckets(0.001, 4.0, 8)),
+            ),
+            evaluation_seconds: Arc::new(Summary::new(
+                "prometheus_rule_evaluation_duration_seconds",
+                "How long evaluations of single rules took, to the millisecond",
+            )),
+            templates: r.add(
+                "prometheus_template_text_expansions",
+                "Templates in labels and annotations of alerts that were run",
+            ),
+            template_failures: r.add(
+                "prometheus_template_text_expansion_failures",
+                "Templates whose error became the text of a label or annotation",
+            ),
+            notification_seconds: r.add_with(
+                "prometheus_notifications_latency_histogram_seconds",
+                "Duration of successful requests to an Alertmanager",
+                Family::new_with_constructor(|| Histogram::new([0.01, 0.1, 1.0, 10.0])),
             ),
             samples: r.add(
                 "pleiades_ruler_samples_written",
@@ -180,7 +205,10 @@ impl Metrics {
         count(&self.iterations_missed, group, n_missed);
     }
 
-    pub(crate) fn count_evaluation(&self, group: &Group) {
+    pub(crate) fn count_evaluation(&self, group: &Group, took: Millis, templates: TemplateCounts) {
+        self.evaluation_seconds.observe(took.as_seconds());
+        self.templates.inc_by(templates.n_run);
+        self.template_failures.inc_by(templates.n_failed);
         count(&self.evaluations, group, 1);
     }
 

@@ -46,6 +46,7 @@ pub fn run(
         let mut tasks = Tasks::new(shutdown.clone());
         let mut registry = Registry::default();
         let metrics = Metrics::new(&mut registry);
+        components.exposed.add_summary(&metrics.evaluation_seconds);
         let _exposed = components.exposed.add(registry);
         let readiness = Readiness::default();
         let probes = base_router(&components, readiness.clone());

@@ -59,6 +59,13 @@ pub struct SkippedPart {
 }
 
 impl GeneratedSummary {
+    /// Returns true if the generated file `name` was skipped as a whole.
+    pub(crate) fn has_skipped(&self, name: &str) -> bool {
+        self.skipped
+            .iter()
+            .any(|one| one.part.strip_prefix(ORIGIN) == Some(name))
+    }
+
     fn skip(&mut self, part: &str, reason: impl fmt::Display) {
         let (part, reason) = (part.to_owned(), reason.to_string());
         self.skipped.push(SkippedPart { part, reason });

@@ -22,6 +22,7 @@ mod http;
 mod kubernetes;
 mod main_file;
 mod otlp;
+mod own_metrics;
 mod path;
 mod precedence;
 mod print;
@@ -72,7 +73,8 @@ pub use kubernetes::{
 };
 pub use main_file::{Config, NotSupported, UnsupportedDiscovery};
 pub use otlp::{Otlp, PromotedAttributes, TranslationStrategy};
-pub use printed::printed_external_labels;
+pub use own_metrics::absent_own_metrics;
+pub use printed::{printed_external_labels, printed_outputs};
 pub use resolve::{
     AlertmanagerUrls, DescribedTarget, DroppedTarget, ResolvedTargets, TargetError,
     alertmanager_urls, describe_targets, targets, targets_by_section,

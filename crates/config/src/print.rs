@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 
 use crate::{
     Config,
-    generated::{GENERATED_JOBS, job_name, job_nodes},
-    yaml::{Node, Value, as_bool},
+    generated::{GENERATED_ALERTING, GENERATED_JOBS, GENERATED_REMOTE_WRITE, job_name, job_nodes},
+    yaml::{self, Node, Value, as_bool},
 };
 
 /// The text that replaces a secret, as in Prometheus.
@@ -82,9 +82,9 @@ fn hide(node: &mut Node) {
 
 /// Writes `root`, a main file, as YAML with defaults and without secrets.
 ///
-/// Of the jobs in `generated`, those that are part of `config` follow the jobs of the file.
+/// Of the jobs, Alertmanagers and receivers in `generated`, those that are part of `config` follow those of the file.
 pub(crate) fn redacted_yaml_with_defaults(
-    root: Node,
+    mut root: Node,
     config: &Config,
     generated: &BTreeMap<String, String>,
 ) -> String {
@@ -93,8 +93,19 @@ pub(crate) fn redacted_yaml_with_defaults(
     let mut remaining = config.generated.jobs.clone();
     let mut nodes = nodes.unwrap_or_default();
     nodes.retain(|node| job_name(node).is_some_and(|name| remaining.remove(name)));
-    let root = defaults::with_defaults(defaults::with_jobs(root, nodes), config);
-    redacted_yaml(root, &[])
+    defaults::append(&mut root, &["scrape_configs"], nodes);
+    for (file, path) in [
+        (GENERATED_ALERTING, &["alerting", "alertmanagers"][..]),
+        (GENERATED_REMOTE_WRITE, &["remote_write"]),
+    ] {
+        let text = generated
+            .get(file)
+            .filter(|_| !config.generated.has_skipped(file));
+        if let Some(Ok(mut added)) = text.map(|text| yaml::parse(text)) {
+            defaults::append(&mut root, path, defaults::list_at(&mut added, path));
+        }
+    }
+    redacted_yaml(defaults::with_defaults(root, config), &[])
 }
 
 /// Returns the name and the text of each job in `root` that `config` has, with defaults and without secrets.
@@ -273,6 +284,9 @@ mod tests {
               scrape_interval: 1m
               scrape_timeout: 10s
               evaluation_interval: 1m
+              metric_name_validation_scheme: utf8
+              scrape_native_histograms: false
+              extra_scrape_metrics: false
             scrape_configs:
             - job_name: a
               scrape_timeout: 5s
@@ -284,9 +298,15 @@ mod tests {
               - OpenMetricsText0.0.1
               - PrometheusText1.0.0
               - PrometheusText0.0.4
+              scrape_native_histograms: false
+              always_scrape_classic_histograms: false
+              convert_classic_histograms_to_nhcb: false
               metrics_path: /metrics
               scheme: http
               enable_compression: true
+              metric_name_validation_scheme: utf8
+              metric_name_escaping_scheme: allow-utf-8
+              extra_scrape_metrics: false
               follow_redirects: true
               enable_http2: true
         "#]]
@@ -297,6 +317,9 @@ mod tests {
               scrape_interval: 1m
               scrape_timeout: 10s
               evaluation_interval: 1m
+              metric_name_validation_scheme: utf8
+              scrape_native_histograms: false
+              extra_scrape_metrics: false
         "#]]
         .assert_eq(&Config::default().redacted_yaml(&empty).unwrap());
     }

@@ -1,6 +1,9 @@
 //! Reads the configuration that another server prints in `/api/v1/status/config`. It may have fields that Pleiades does not support.
+mod outputs;
+
 use model::Labels;
 
+pub use self::outputs::printed_outputs;
 use crate::{
     Error,
     yaml::{self, Node, Value},

@@ -6,7 +6,7 @@ use template::TemplateError;
 
 use crate::{
     Alerting, Alerts, Answer, Completeness, Group, Incomplete, Notification, QueryError, Rule,
-    RuleSample, RuleState, Source, Waiting,
+    RuleSample, RuleState, Source, TemplateCounts, Waiting,
     dependence::Dependence,
     expand::{ExpandedAlert, Expander},
     restore::Restorer,
@@ -49,6 +49,8 @@ pub struct Evaluation<'a> {
     pub error: Option<EvaluationError>,
     /// The first template that failed. The error has become the text of its label or annotation.
     pub template_error: Option<TemplateError>,
+    /// The numbers of templates, for metrics.
+    pub templates: TemplateCounts,
 }
 
 /// Why a rule is not healthy.
@@ -150,6 +152,7 @@ pub async fn evaluate(
             notifications: output.notifications,
             error,
             template_error: output.template_error,
+            templates: output.templates,
         };
         sink.accept(evaluation).await;
     }
@@ -164,6 +167,7 @@ struct Output {
     ended: Vec<Labels>,
     notifications: Vec<Notification>,
     template_error: Option<TemplateError>,
+    templates: TemplateCounts,
     /// A failure that did not keep the rule from being evaluated.
     failed_query: Option<EvaluationError>,
 }
@@ -299,6 +303,7 @@ impl<'a, S: Source> Attempt<'a, S> {
         let (group, expander) = (self.group, self.expander(alerting));
         let expansion = expander.expand(&answer.series, self.source).await?;
         self.output.template_error = expansion.template_error;
+        self.output.templates = expansion.templates;
         let found = with_known_labels(expansion.alerts, &state.alerts);
         if found.iter().count() < answer.series.len() {
             return Err(EvaluationError::SameLabels("alert"));

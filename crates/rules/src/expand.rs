@@ -28,6 +28,15 @@ const SHARE_PER_TURN: f64 = 0.02;
 /// The number of queries that run at once.
 const CONCURRENCY: usize = 8;
 
+/// How many templates an evaluation has run.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct TemplateCounts {
+    /// All of them.
+    pub n_run: u64,
+    /// Those whose error has become their text.
+    pub n_failed: u64,
+}
+
 /// The alerts of a result.
 #[derive(Default)]
 pub(crate) struct Expansion {
@@ -37,6 +46,7 @@ pub(crate) struct Expansion {
     pub(crate) failed_query: Option<EvaluationError>,
     /// The first template that failed. Its text is the error.
     pub(crate) template_error: Option<TemplateError>,
+    pub(crate) templates: TemplateCounts,
     /// The texts of the templates that have exceeded a limit, with their errors. They do not run again for other alerts.
     pub(crate) excessive: BTreeMap<String, TemplateError>,
     /// The size of the labels, annotations and texts of queries so far.
@@ -187,7 +197,9 @@ impl Expander<'_> {
             if let Some(query) = wanted.take() {
                 return Err(query);
             }
+            expansion.templates.n_run += 1;
             Ok(text.unwrap_or_else(|error| {
+                expansion.templates.n_failed += 1;
                 let text = format!("<error expanding template: {error}>");
                 expansion.template_error.get_or_insert(error);
                 text

@@ -31,6 +31,7 @@ mod waiting;
 pub use alert::{ALERT_NAME, Alert, AlertState, Alerts, Notification};
 pub use edit::{GroupState, Removal, RuleSet};
 pub use evaluate::{Environment, Evaluation, EvaluationError, Sink, evaluate};
+pub use expand::TemplateCounts;
 pub use group::{AlertTiming, DefinitionError, Group, convert, groups};
 pub use memory::Memory;
 pub use recordings::{Recording, Recordings};

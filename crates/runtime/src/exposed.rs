@@ -1,5 +1,6 @@
 //! The metrics of a process at `/metrics`.
 mod accept;
+mod summary;
 mod text;
 
 use std::sync::{Arc, Weak};
@@ -12,12 +13,14 @@ use prometheus_client::{
 
 use crate::process;
 pub(crate) use accept::Exposition;
+pub use summary::Summary;
 
 /// The metrics of a process and of its roles. Clones share them.
 #[derive(Clone, Debug)]
 pub struct Exposed {
     process: Arc<Registry>,
     roles: Arc<Mutex<Vec<Weak<Registry>>>>,
+    summaries: Arc<Mutex<Vec<Weak<Summary>>>>,
 }
 
 impl Default for Exposed {
@@ -25,6 +28,7 @@ impl Default for Exposed {
         Self {
             process: Arc::new(process::registry()),
             roles: Arc::default(),
+            summaries: Arc::default(),
         }
     }
 }
@@ -63,6 +67,11 @@ impl Exposed {
         registry
     }
 
+    /// Exposes `summary` until it is dropped.
+    pub fn add_summary(&self, summary: &Arc<Summary>) {
+        self.summaries.lock().push(Arc::downgrade(summary));
+    }
+
     /// Returns the page with all metrics.
     pub(crate) fn page(&self, format: Exposition) -> String {
         match format {
@@ -73,9 +82,11 @@ impl Exposed {
 
     fn open_metrics(&self) -> String {
         let roles: Vec<_> = self.roles.lock().iter().filter_map(Weak::upgrade).collect();
+        let summaries = Vec::from_iter(self.summaries.lock().iter().filter_map(Weak::upgrade));
         let mut page = String::new();
         let mut all = [&self.process].into_iter().chain(&roles);
         all.try_for_each(|registry| encode_registry(&mut page, registry))
+            .and_then(|()| summaries.iter().try_for_each(|one| one.encode(&mut page)))
             .and_then(|()| encode_eof(&mut page))
             .expect("writing to a string cannot fail");
         page

@@ -41,7 +41,7 @@ pub use channel::{Channels, TracedChannel};
 pub use clock::{Clock, SystemClock, TokioClock};
 pub use components::{Components, ListenError};
 pub use expiry::Expiries;
-pub use exposed::{Exposed, Register};
+pub use exposed::{Exposed, Register, Summary};
 pub use free_port::{free_listener, free_listener_on};
 pub use http::{Health, Readiness, base_router};
 pub use in_process::InProcess;

@@ -36,12 +36,14 @@ use crate::{
     clients::{Client, Clients},
     configuration::{ConfigurationError, Configurations},
     passwords::Passwords,
-    request_line,
+    path, request_line,
     stall::Stalling,
 };
 
 /// The maximum size of the header of a request, and of the buffers of an HTTP/1 connection.
 const MAX_BUFFER_BYTES: usize = 128 << 10;
+/// The maximum number of header lines. Go's servers limit only their size, and chains of proxies add many.
+const MAX_HEADERS: usize = 1000;
 /// The maximum number of concurrent requests of an HTTP/2 connection.
 const MAX_STREAMS: u32 = 32;
 /// The default level of gzip takes twice the time, for results of queries that are only 6 to 8 % smaller.
@@ -208,6 +210,7 @@ impl Site {
         // `Client::expired` limits the time for the header.
         http.http1()
             .max_buf_size(MAX_BUFFER_BYTES)
+            .max_headers(MAX_HEADERS)
             .header_read_timeout(None);
         let http = match is_http2 {
             Some(true) => http.http2_only(),
@@ -251,6 +254,10 @@ impl Site {
         request: Request<Incoming>,
     ) -> Response {
         client.record_progress();
+        if let Some(clean) = path::cleaned(request.uri().path()) {
+            let status = StatusCode::TEMPORARY_REDIRECT;
+            return path::redirect(status, request.method(), request.uri(), &clean);
+        }
         let mut request = match self.without_prefix(request.map(Body::new)) {
             Ok(request) => request,
             Err(redirect) => return redirect.into_response(),

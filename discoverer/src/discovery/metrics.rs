@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use config::{Config, ScrapeJob};
+use config::{Config, Discovery, ScrapeJob};
 use model::Timestamp;
 use prometheus_client::{
     encoding::EncodeLabelSet,
@@ -63,6 +63,7 @@ pub(crate) struct Metrics {
     pub(crate) failures: Arc<Failures>,
     discovered: Family<Section, Gauge>,
     updated: Family<Section, Gauge<f64, AtomicU64>>,
+    failed_configs: Family<Purpose, Gauge>,
     received: Family<Purpose, Counter>,
     sent: Family<Purpose, Counter>,
     refresh_failures: Family<Mechanism, Counter>,
@@ -99,6 +100,7 @@ impl Metrics {
                 "prometheus_sd_last_update_timestamp_seconds",
                 "When discovery last passed targets on",
             ),
+            failed_configs: r.add("prometheus_sd_failed_configs", "Sections of discovery that cannot start, or that are skipped because they are not supported"),
             received: r.add(
                 "prometheus_sd_received_updates",
                 "Changes that providers of targets have reported",
@@ -194,6 +196,20 @@ impl Metrics {
         }
         for name in [SCRAPE, NOTIFY] {
             self.sent.get_or_create(&Purpose { name }).inc();
+        }
+    }
+
+    /// Records how many sections of `config` do not run, which `has_failed` tells.
+    pub(super) fn failed(&self, config: &Config, has_failed: impl Fn(&Discovery) -> bool) {
+        let count = |all: &[Discovery]| all.iter().filter(|one| has_failed(one)).count() as i64;
+        let of_jobs = config.jobs.iter().map(|job| count(&job.discovery));
+        let of_alerting = config
+            .alerting
+            .alertmanagers
+            .iter()
+            .map(|all| count(&all.discovery));
+        for (name, n) in [(SCRAPE, of_jobs.sum()), (NOTIFY, of_alerting.sum())] {
+            self.failed_configs.get_or_create(&Purpose { name }).set(n);
         }
     }
 
@@ -293,6 +309,7 @@ impl Metrics {
     pub(super) fn end(&self) {
         self.discovered.clear();
         self.updated.clear();
+        self.failed_configs.clear();
         self.pool_targets.clear();
         self.pool_limits.clear();
     }
@@ -340,7 +357,7 @@ mod tests {
             ..Bundle::default()
         };
         let config = Config::from_bundle(&bundle, &ParseContext::default()).unwrap();
-        let config::Discovery::Static(groups) = &config.jobs[0].discovery[0] else {
+        let Discovery::Static(groups) = &config.jobs[0].discovery[0] else {
             panic!("{config:?}");
         };
         let found = vec![vec![Some(Arc::new(groups.clone()))]];

@@ -118,6 +118,16 @@ impl Providers {
             .collect()
     }
 
+    /// Returns true if the provider of `section` is not supported, or could not start.
+    pub(crate) fn has_failed(&self, section: &Discovery) -> bool {
+        let has_failed = |provider: &Provider| {
+            provider.unavailable.load(Ordering::Relaxed)
+                && provider.groups.borrow().is_none()
+                && provider.discovery == *section
+        };
+        matches!(section, Discovery::Unsupported { .. }) || self.running.iter().any(has_failed)
+    }
+
     /// Returns the groups of each section, or the result of `otherwise` if its provider has not published yet.
     fn groups_of(
         &self,
@@ -166,6 +176,7 @@ mod tests {
         assert_eq!(providers.alertmanager_groups(&config), [[None]]);
         changed.notified().await;
         assert_eq!(providers.job_groups(&config), [[None]]);
+        assert!(providers.has_failed(&config.jobs[0].discovery[0]));
         let failures = providers.metrics.failures.list().failures;
         assert!(failures[0].error.starts_with("job \"j\": "), "{failures:?}");
         assert_eq!(

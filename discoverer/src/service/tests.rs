@@ -85,6 +85,7 @@ impl Fixture {
             reloader: Reloader {
                 teams_of_start: Default::default(),
                 last_error: Arc::default(),
+                clock: Arc::clone(&components.clock),
                 source,
                 leases: leases.clone(),
                 group: group.clone(),

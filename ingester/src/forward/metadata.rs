@@ -28,8 +28,10 @@ impl MetadataIndex {
             self.0
                 .binary_search_by(|one| one.0.as_str().cmp(family))
                 .ok()
-        })?;
-        Some(&self.0[index].1)
+        });
+        index
+            .map(|index| &self.0[index].1)
+            .or_else(|| crate::storage::report::metadata(name))
     }
 }
 
@@ -80,4 +82,19 @@ fn batches(Forwarding { node, targets, .. }: &Forwarding, size: usize) -> Vec<Ba
         Batch::of(encoder.take(), [0, 0, 0, some.len() as u64])
     };
     all.chunks(size).map(batch).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_series_that_report_on_a_scrape_are_gauges() {
+        let index = MetadataIndex::new(Vec::new());
+        assert_eq!(
+            index.of("up").unwrap().metric_type,
+            model::MetricType::Gauge
+        );
+        assert_eq!(index.of("scrape_errors_total"), None);
+    }
 }

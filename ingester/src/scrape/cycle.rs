@@ -36,6 +36,8 @@ pub(crate) struct Cycle {
     cache: ScrapeCache,
     /// The size of the last accepted page in bytes.
     page_len: usize,
+    /// Whether the metadata of the target is that of a rejected page.
+    has_provisional_metadata: bool,
     row: RowValues,
     synthetic_labels: Vec<Labels>,
     /// The ordinals of the synthetic series; empty until they are defined in the current dictionary.
@@ -48,6 +50,7 @@ impl Cycle {
         Self {
             cache: ScrapeCache::default(),
             page_len: 0,
+            has_provisional_metadata: false,
             row: RowValues::default(),
             synthetic_labels: synthetic::labels(&rules),
             synthetic_ordinals: Vec::new(),
@@ -115,6 +118,7 @@ impl Cycle {
         let body_bytes = match page {
             Ok(page) => {
                 if let Err(error) = self.read(page, slot, &mut observation, &mut define) {
+                    observation.metadata = self.provisional_metadata(page);
                     observation.error = Some(error);
                     self.row.clear(self.row.dictionary());
                 }
@@ -136,6 +140,18 @@ impl Cycle {
             self.row.set(*ordinal, value, None);
         }
         observation
+    }
+
+    /// Returns the metadata up to the first syntax error of a rejected `page`, if the target has none yet.
+    fn provisional_metadata(&mut self, page: &Page) -> Option<Vec<MetricMetadata>> {
+        /// A larger page may have been rejected for its memory, which its metadata must not take then.
+        const MAX_BYTES: usize = 1 << 20;
+        if self.page_len > 0 || self.has_provisional_metadata || page.bytes.len() > MAX_BYTES {
+            return None;
+        }
+        let metadata = Some(page.metadata()).filter(|all| !all.is_empty());
+        self.has_provisional_metadata = metadata.is_some();
+        metadata
     }
 
     /// Reads `page` into the row.
@@ -176,7 +192,9 @@ impl Cycle {
             let row = &mut self.row;
             let (cache, surplus) = parsed.finish(&ordinals, &bounds, row, counts);
             observation.overflow = self.timestamps.apply(row, surplus, &bounds, counts);
-            if !cache.has_metadata_of(&self.cache) {
+            if std::mem::take(&mut self.has_provisional_metadata)
+                || !cache.has_metadata_of(&self.cache)
+            {
                 observation.metadata = Some(page.metadata());
             }
             observation.outcome = Outcome::Success;

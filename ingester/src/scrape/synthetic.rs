@@ -2,21 +2,7 @@
 use model::Labels;
 
 use super::{page::Counts, rules::ScrapeRules};
-
-/// The names of the series that every target has, in Prometheus' order.
-const NAMES: [&str; 5] = [
-    "up",
-    "scrape_duration_seconds",
-    "scrape_samples_scraped",
-    "scrape_samples_post_metric_relabeling",
-    "scrape_series_added",
-];
-/// The names of the series that `extra_scrape_metrics` adds.
-const EXTRA_NAMES: [&str; 3] = [
-    "scrape_timeout_seconds",
-    "scrape_sample_limit",
-    "scrape_body_size_bytes",
-];
+use crate::storage::report::{EXTRA_NAMES, NAMES};
 
 /// Returns true if `labels` are those of a synthetic series of the target with the labels `target`.
 pub(super) fn is_synthetic(labels: &Labels, target: &Labels) -> bool {

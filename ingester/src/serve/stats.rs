@@ -59,6 +59,13 @@ pub(super) async fn stats(
         index: cardinality.map(index_stats),
         usage,
         bytes_per_day,
+        retention: serving
+            .storage
+            .retention()
+            .map(|limits| v1::RetentionLimits {
+                millis: limits.time.map(model::Millis::as_millis),
+                bytes: limits.bytes,
+            }),
     })
 }
 

@@ -54,6 +54,7 @@ async fn sync(storage: Arc<Storage>) {
         metrics
             .sync_duration
             .observe(started.elapsed().as_secs_f64());
+        metrics.log_failures.inc_by(result.is_err().into());
         log.record(metrics, result);
     }
 }
@@ -78,6 +79,7 @@ async fn maintain(storage: Arc<Storage>) {
         if result.as_ref().is_ok_and(|stats| stats.has_more) {
             ticks.reset_after(SEALING_PAUSE);
         }
+        metrics.maintenance_failures.inc_by(result.is_err().into());
         log.record(metrics, result.map(drop));
     }
 }

@@ -1,5 +1,5 @@
 //! Settings of the storage that the configuration can change at runtime: retention, and the window for late samples.
-use std::time::Duration;
+use std::{sync::atomic::Ordering, time::Duration};
 
 use model::{Millis, Timestamp};
 use tokio::time::Instant;
@@ -47,6 +47,14 @@ fn set_retention(storage: &Storage, retention: Retention) {
     let bytes = i64::try_from(retention.bytes.unwrap_or_default()).unwrap_or(i64::MAX);
     storage.metrics.retention_seconds.set(seconds);
     storage.metrics.retention_bytes.set(bytes);
+    storage.knows_retention.store(true, Ordering::Release);
+}
+
+impl Storage {
+    /// Returns the retention, once a configuration has set it.
+    pub(crate) fn retention(&self) -> Option<Retention> {
+        (self.knows_retention.load(Ordering::Acquire)).then(|| self.db.retention())
+    }
 }
 
 /// Tells users of a delayed deletion, in metrics and in the log.

@@ -104,3 +104,30 @@ async fn an_import_into_a_new_directory_is_served_and_a_size_alone_lifts_the_ret
         server.stop().await.unwrap();
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_status_has_the_retention_in_force() {
+    let dir = tempfile::tempdir().unwrap();
+    let path = dir.path().join("p.yml");
+    fs::write(&path, "").unwrap();
+    let flags = ["--storage.tsdb.retention.time=0", "--web.enable-lifecycle"];
+    let (_process, api) = start_all(&path, &dir.path().join("data"), &flags).await;
+    for (config, retention, flag) in [
+        ("", "100y", "100y"),
+        (
+            "storage: {tsdb: {retention: {time: 90d, size: 2GB}}}",
+            "90d or 2GiB",
+            "90d",
+        ),
+    ] {
+        fs::write(&path, config).unwrap();
+        api.post("/-/reload").await.unwrap();
+        until("the retention is reported", async || {
+            let info = api.data("/api/v1/status/runtimeinfo").await?;
+            equal(info["storageRetention"].as_str(), Some(retention))
+        })
+        .await;
+        let flags = api.data("/api/v1/status/flags").await.unwrap();
+        assert_eq!(flags["storage.tsdb.retention.time"], flag);
+    }
+}

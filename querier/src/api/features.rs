@@ -54,11 +54,38 @@ pub(super) async fn features(State(api): State<Arc<Api>>) -> Reply {
         let signature = function.signature();
         (signature.name, may(signature.experimental))
     });
+    let query = &api.settings.query;
+    let mut of_promql = all(&[
+        "at_modifier",
+        "duration_expr",
+        "negative_offset",
+        "per_query_lookback_delta",
+        "subqueries",
+    ]);
+    of_promql.extend(keywords);
+    of_promql.extend([
+        ("delayed_name_removal", query.delayed_name_removal),
+        ("per_step_stats", query.per_step_stats),
+        ("type_and_unit_labels", query.metadata_labels),
+    ]);
+    let deltas = api.settings.push.deltas;
+    let of_otlp = vec![
+        ("delta_conversion", deltas == otlp::Deltas::Accumulated),
+        ("native_delta_ingestion", deltas == otlp::Deltas::Stored),
+    ];
+    let mut of_rules = all(&["keep_firing_for", "query_offset"]);
+    of_rules.push(("concurrent_rule_eval", false));
     let categories = [
         ("api", of_api),
-        ("promql", keywords.to_vec()),
+        ("otlp_receiver", of_otlp),
+        (
+            "prometheus",
+            vec![("agent_mode", false), ("server_mode", true)],
+        ),
+        ("promql", of_promql),
         ("promql_functions", functions.collect()),
         ("promql_operators", operators),
+        ("rules", of_rules),
     ];
     Reply::object(|fields| {
         for (category, mut features) in categories {

@@ -27,7 +27,9 @@ pub(super) async fn federate(
     );
     let range = TimeRange::at(now).union(TimeRange::at(now - api.settings.query.lookback_delta));
     let (mut all, n_added) = (Vec::new(), external.n_bytes());
-    for matchers in params.selectors(engine, ApiError::bad_data).await? {
+    let selectors = params.any_selectors(engine, ApiError::bad_data).await?;
+    // `{}` selects nothing in Prometheus, unlike `{job=~".*"}`.
+    for matchers in selectors.into_iter().filter(|all| !all.is_empty()) {
         let convert = move |series: &Series| {
             let native = series.histograms.last().map(|last| &last.histogram);
             let (n_lines, n_bytes) = native.map_or((1, 0), |native| {

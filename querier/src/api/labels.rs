@@ -2,7 +2,7 @@
 //! the servers of `remote_read`.
 use std::{collections::BTreeSet, sync::Arc};
 
-use axum::extract::{Path, State};
+use axum::extract::{Path, State, rejection::PathRejection};
 use cluster::{IngesterClient, IngesterError, Listed};
 use coverage::Coverage;
 use futures::TryFutureExt as _;
@@ -27,9 +27,10 @@ pub(super) async fn names(State(api): State<Arc<Api>>, params: Params) -> Answer
 /// `/api/v1/label/<name>/values`
 pub(super) async fn values(
     State(api): State<Arc<Api>>,
-    Path(name): Path<String>,
+    name: Result<Path<String>, PathRejection>,
     params: Params,
 ) -> Answered {
+    let name = name.map_err(|_| ApiError::bad_data("invalid label name: it is not UTF-8"))?;
     let name = unescape(&name);
     if name.is_empty() {
         return Err(ApiError::bad_data("invalid label name: \"\""));

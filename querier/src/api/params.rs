@@ -1,10 +1,7 @@
-//! Parses the parameters of a request from the URL and, for POST, from the form, as Prometheus does.
+//! Parses the parameters of a request from the URL and from the form, as Prometheus does.
 use std::sync::Arc;
 
-use axum::{
-    extract::{FromRequest, Request},
-    http::{Method, header},
-};
+use axum::extract::{FromRequest, Request};
 use model::quote::quote;
 use model::{Matcher, Millis, TimeRange, Timestamp, parse_duration};
 use runtime::RequestMemory;
@@ -12,6 +9,7 @@ use runtime::RequestMemory;
 use super::{
     Api, ApiError,
     body::{self, BodyError},
+    form::{Form, Pairs},
 };
 use crate::query::Engine;
 
@@ -25,8 +23,7 @@ const MEMORY_PER_BYTE: usize = 256;
 /// The parameters of a request.
 #[derive(Debug)]
 pub(crate) struct Params {
-    /// Names and values. Those of the form come before those of the URL.
-    pairs: Vec<(String, String)>,
+    pairs: Pairs,
     /// Counts the parameters and what is parsed from them.
     memory: Arc<RequestMemory>,
 }
@@ -36,14 +33,9 @@ impl FromRequest<Arc<Api>> for Params {
 
     async fn from_request(request: Request, api: &Arc<Api>) -> Result<Self, ApiError> {
         let in_address = request.uri().query().unwrap_or_default().to_owned();
-        let content_type = request.headers().get(header::CONTENT_TYPE);
-        let has_form = request.method() == Method::POST
-            && content_type.is_some_and(|v| {
-                v.as_bytes()
-                    .starts_with(b"application/x-www-form-urlencoded")
-            });
+        let kind = Form::of(&request);
         let memory = api.engine.new_request();
-        let form = if has_form {
+        let form = if kind != Form::Absent {
             body::receive(request.into_body(), MAX_FORM_BYTES, &memory).await?
         } else {
             Vec::new()
@@ -51,14 +43,11 @@ impl FromRequest<Arc<Api>> for Params {
         let n_bytes = (form.len() + in_address.len()) * MEMORY_PER_BYTE;
         memory.reserve(n_bytes).map_err(BodyError::from)?;
         let offload = api.engine.components.offload;
-        let pairs = offload.unless(form.len() <= SMALL_FORM_BYTES).run(move || {
-            form_urlencoded::parse(&form)
-                .chain(form_urlencoded::parse(in_address.as_bytes()))
-                .map(|(name, value)| (name.into_owned(), value.into_owned()))
-                .collect()
-        });
+        let offload = offload.unless(form.len() <= SMALL_FORM_BYTES);
+        let pairs = offload.run(move || kind.decode(form, &in_address)).await;
+        let invalid = |error| ApiError::bad_data(format!("error parsing form values: {error}"));
         Ok(Self {
-            pairs: pairs.await,
+            pairs: pairs.map_err(invalid)?,
             memory,
         })
     }
@@ -165,6 +154,21 @@ impl Params {
         engine: &Engine,
         invalid: impl Fn(String) -> ApiError,
     ) -> Result<Vec<Vec<Matcher>>, ApiError> {
+        let selectors = self.any_selectors(engine, &invalid).await?;
+        let selects_all = |matchers: &Vec<Matcher>| matchers.iter().all(Matcher::matches_empty);
+        if selectors.iter().any(selects_all) {
+            let why = "match[] must contain at least one non-empty matcher";
+            return Err(invalid(why.to_owned()));
+        }
+        Ok(selectors)
+    }
+
+    /// Like [`Self::selectors`], but also accepts those that match all series.
+    pub(crate) async fn any_selectors(
+        &self,
+        engine: &Engine,
+        invalid: impl Fn(String) -> ApiError,
+    ) -> Result<Vec<Vec<Matcher>>, ApiError> {
         let (mut selectors, mut n_bytes) = (Vec::new(), 0);
         for text in self.all("match[]") {
             let selector = engine.parse_selector(text).await?;
@@ -178,11 +182,6 @@ impl Params {
             selectors.push(selector);
             // There may be thousands of selectors.
             tokio::task::consume_budget().await;
-        }
-        let selects_all = |matchers: &Vec<Matcher>| matchers.iter().all(Matcher::matches_empty);
-        if selectors.iter().any(selects_all) {
-            let why = "match[] must contain at least one non-empty matcher";
-            return Err(invalid(why.to_owned()));
         }
         Ok(selectors)
     }

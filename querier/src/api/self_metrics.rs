@@ -58,7 +58,8 @@ fn families(page: &str) -> BTreeMap<String, Family> {
             }
             Entry::Series(series) => {
                 let labels = series.labels().unwrap_or_default();
-                let key = labels.filtered(|name| ![METRIC_NAME, BUCKET_LABEL].contains(&name));
+                let key = labels
+                    .filtered(|name| ![METRIC_NAME, BUCKET_LABEL, "quantile"].contains(&name));
                 let data = all
                     .entry(name.clone())
                     .or_default()
@@ -75,13 +76,15 @@ fn families(page: &str) -> BTreeMap<String, Family> {
                             .ok()
                             .filter(|bound: &f64| bound.is_finite());
                         let bucket = bound.map(|bound| json!({"cumulativeCount": series.value.to_string(), "upperBound": bound}));
-                        data["bucket"] = data["bucket"]
-                            .as_array()
-                            .into_iter()
-                            .flatten()
-                            .cloned()
-                            .chain(bucket)
-                            .collect();
+                        append(&mut data["bucket"], bucket);
+                    }
+                    _ if let Ok(rank) = labels.value("quantile").parse::<f64>() => {
+                        let value = serde_json::Number::from_f64(series.value)
+                            .map_or("NaN".into(), Value::Number);
+                        append(
+                            &mut data["quantile"],
+                            Some(json!({"quantile": rank, "value": value})),
+                        );
                     }
                     _ => data["value"] = series.value.into(),
                 }
@@ -90,4 +93,14 @@ fn families(page: &str) -> BTreeMap<String, Family> {
         }
     }
     all
+}
+
+fn append(list: &mut Value, item: Option<Value>) {
+    *list = list
+        .as_array()
+        .into_iter()
+        .flatten()
+        .cloned()
+        .chain(item)
+        .collect();
 }

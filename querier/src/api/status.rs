@@ -1,10 +1,10 @@
 //! `/status/…`
-use std::sync::Arc;
+use std::{collections::BTreeMap, sync::Arc};
 
 use axum::{extract::State, http::header, response::IntoResponse};
 use runtime::{BuildInfo, PROMETHEUS_VERSION};
 
-use super::{Answered, Api, ApiError, Params, Reply};
+use super::{Answered, Api, ApiError, Params, Reply, retention::Retention};
 use crate::{
     json::{Fields, Json},
     times::rfc3339,
@@ -64,13 +64,18 @@ pub(super) async fn config(State(api): State<Arc<Api>>) -> Reply {
 
 /// `/api/v1/status/flags`
 pub(super) async fn flags(State(api): State<Arc<Api>>) -> Reply {
+    let mut flags = BTreeMap::from_iter(api.settings.flags.iter().cloned());
+    let Retention { time, size } = Retention::of(&api).await;
+    let path = Some(api.engine.configuration().path.clone()).filter(|path| !path.is_empty());
+    // In a cluster, other roles have these flags.
+    if let Some(path) = path {
+        flags.entry("config.file".to_owned()).or_insert(path);
+    }
+    // The configuration file may override the flags, so these are the values in force.
+    flags.extend(time.map(|time| ("storage.tsdb.retention.time".to_owned(), time)));
+    flags.extend(size.map(|size| ("storage.tsdb.retention.size".to_owned(), size)));
     Reply::object(|fields| {
-        // In a cluster, only discoverers have this flag.
-        let (flags, path) = (&api.settings.flags, &api.engine.configuration().path);
-        if !path.is_empty() && !flags.iter().any(|(name, _)| name == "config.file") {
-            fields.string("config.file", path);
-        }
-        for (name, value) in flags {
+        for (name, value) in &flags {
             fields.string(name, value);
         }
     })
@@ -78,6 +83,8 @@ pub(super) async fn flags(State(api): State<Arc<Api>>) -> Reply {
 
 /// `/api/v1/status/runtimeinfo`
 pub(super) async fn runtime_info(State(api): State<Arc<Api>>) -> Reply {
+    let Retention { time, size } = Retention::of(&api).await;
+    let retention = Vec::from_iter(time.into_iter().chain(size)).join(" or ");
     let now = api.engine.components.clock.now();
     let configuration = api.engine.configuration();
     let n_threads = std::thread::available_parallelism().map_or(1, usize::from);
@@ -99,7 +106,7 @@ pub(super) async fn runtime_info(State(api): State<Arc<Api>>) -> Reply {
             .integer("GOMEMLIMIT", 0)
             .string("GOGC", "")
             .string("GODEBUG", "")
-            .string("storageRetention", "");
+            .string("storageRetention", &retention);
     })
 }
 

@@ -210,7 +210,11 @@ async fn discovered(api: &Api) -> Result<Discovered, String> {
         active.map_err(|error| error.to_string())?,
         api.engine.visible(),
     );
-    if !visible.is_all() {
+    if visible.is_all() {
+        for job in api.engine.configuration().relabeling.keys() {
+            answer.n_dropped.entry(job.clone()).or_default();
+        }
+    } else {
         active.retain(|target| visible.has(&target.labels));
         (answer.dropped).retain(|target| sees_discovered(api, target.discovered.as_ref()));
         answer.n_dropped = active.iter().map(|one| (one.job.clone(), 0)).collect();

@@ -6,8 +6,8 @@ use std::sync::Arc;
 use axum::extract::State;
 use model::Matcher;
 use promql::ast::{
-    At, Binary, Call, Cardinality, Duration, Edges, Expr, Grouping, Node, Subquery, TimeModifiers,
-    VectorMatching, VectorSelector,
+    At, Binary, Call, Cardinality, Duration, DurationExpr, DurationNode, Edges, Expr, Grouping,
+    Node, Subquery, TimeModifiers, VectorMatching, VectorSelector,
 };
 
 use super::{Answered, Api, ApiError, Params, Reply};
@@ -50,9 +50,8 @@ fn write(json: &mut Json, expr: &Expr) {
             write_selector(fields, selector);
         }
         Node::MatrixSelector(matrix) => {
-            fields
-                .string("type", "matrixSelector")
-                .integer("range", millis(&matrix.range));
+            fields.string("type", "matrixSelector");
+            write_duration(fields, "range", &matrix.range);
             write_selector(fields, &matrix.selector);
         }
         Node::Subquery(subquery) => write_subquery(fields, subquery),
@@ -100,7 +99,7 @@ fn write_selector(fields: &mut Fields<'_>, selector: &VectorSelector) {
 }
 
 fn write_time(fields: &mut Fields<'_>, time: &TimeModifiers) {
-    fields.integer("offset", millis(&time.offset));
+    write_duration(fields, "offset", &time.offset);
     let (timestamp, edge) = match time.at {
         Some(At::Instant(at)) => (Some(at.as_millis()), None),
         Some(At::Start) => (None, Some("start")),
@@ -111,19 +110,55 @@ fn write_time(fields: &mut Fields<'_>, time: &TimeModifiers) {
     write_if(fields.key("startOrEnd"), edge, Json::string);
 }
 
-/// Returns the duration in milliseconds; 0 for a duration expression, which has no value before the evaluation.
-fn millis(duration: &Duration) -> i64 {
-    match duration {
-        Duration::Fixed(millis) => millis.as_millis(),
-        Duration::Computed(_) => 0,
-    }
+/// Writes the milliseconds as `name`, and any expression beside them. That has no value before the evaluation, and counts as 0.
+fn write_duration(fields: &mut Fields<'_>, name: &str, duration: &Duration) {
+    let (millis, expr) = match duration {
+        Duration::Fixed(millis) => (millis.as_millis(), None),
+        Duration::Computed(expr) => (0, Some(&**expr)),
+    };
+    fields.integer(name, millis);
+    write_if(
+        fields.key(&format!("{name}Expr")),
+        expr,
+        write_duration_expr,
+    );
+}
+
+fn write_duration_expr(json: &mut Json, expr: &DurationExpr) {
+    json.object(|fields| write_duration_node(fields, &expr.node, false));
+}
+
+fn write_duration_node(fields: &mut Fields<'_>, node: &DurationNode, is_wrapped: bool) {
+    let (op, [lhs, rhs]) = match node {
+        DurationNode::Paren(inner) => return write_duration_node(fields, &inner.node, true),
+        DurationNode::Number(value) | DurationNode::Duration(value) => {
+            fields
+                .string("type", "numberLiteral")
+                .string("val", &value.to_string());
+            fields.boolean("duration", matches!(node, DurationNode::Duration(_)));
+            return;
+        }
+        DurationNode::Step => ("step", [None, None]),
+        DurationNode::Range => ("range", [None, None]),
+        DurationNode::Negated(inner) => ("-", [None, Some(&**inner)]),
+        DurationNode::MinOf(both) => ("min_of", both.each_ref().map(Some)),
+        DurationNode::MaxOf(both) => ("max_of", both.each_ref().map(Some)),
+        DurationNode::Binary(op, both) => (op.as_str(), both.each_ref().map(Some)),
+    };
+    fields.string("type", "durationExpr").string("op", op);
+    write_if(fields.key("lhs"), lhs, write_duration_expr);
+    write_if(fields.key("rhs"), rhs, write_duration_expr);
+    fields.boolean("wrapped", is_wrapped);
 }
 
 fn write_subquery(fields: &mut Fields<'_>, subquery: &Subquery) {
-    fields
-        .string("type", "subquery")
-        .integer("range", millis(&subquery.range))
-        .integer("step", subquery.step.as_ref().map_or(0, millis));
+    fields.string("type", "subquery");
+    write_duration(fields, "range", &subquery.range);
+    write_duration(
+        fields,
+        "step",
+        subquery.step.as_ref().unwrap_or(&Duration::ZERO),
+    );
     write(fields.key("expr"), &subquery.expr);
     write_time(fields, &subquery.time);
 }

@@ -75,7 +75,7 @@ async fn the_first_requests_of_grafana_succeed() {
     check(
         get("status/config").await,
         expect![[
-            r#"200 {"status":"success","data":{"yaml":"global:\n  evaluation_interval: 15s\n  scrape_interval: 1m\n  scrape_timeout: 10s\nscrape_configs:\n- job_name: a\n  basic_auth:\n    username: me\n    password: <secret>\n  relabel_configs:\n  - source_labels:\n    - __address__\n    - x\n    regex: (.*):1;\n    target_label: host\n  - source_labels:\n    - host\n    regex: b\n    action: Drop\n  - source_labels:\n    - host\n    modulus: 7\n    target_label: hash\n    action: hashmod\n  honor_timestamps: true\n  track_timestamps_staleness: false\n  scrape_interval: 1m\n  scrape_timeout: 10s\n  scrape_protocols:\n  - OpenMetricsText1.0.0\n  - OpenMetricsText0.0.1\n  - PrometheusText1.0.0\n  - PrometheusText0.0.4\n  metrics_path: /metrics\n  scheme: http\n  enable_compression: true\n  follow_redirects: true\n  enable_http2: true\nalerting:\n  alertmanagers:\n  - static_configs:\n    - targets:\n      - alertmanager:9093\n"}}"#
+            r#"200 {"status":"success","data":{"yaml":"global:\n  evaluation_interval: 15s\n  scrape_interval: 1m\n  scrape_timeout: 10s\n  metric_name_validation_scheme: utf8\n  scrape_native_histograms: false\n  extra_scrape_metrics: false\nscrape_configs:\n- job_name: a\n  basic_auth:\n    username: me\n    password: <secret>\n  relabel_configs:\n  - source_labels:\n    - __address__\n    - x\n    regex: (.*):1;\n    target_label: host\n  - source_labels:\n    - host\n    regex: b\n    action: Drop\n  - source_labels:\n    - host\n    modulus: 7\n    target_label: hash\n    action: hashmod\n  honor_timestamps: true\n  track_timestamps_staleness: false\n  scrape_interval: 1m\n  scrape_timeout: 10s\n  scrape_protocols:\n  - OpenMetricsText1.0.0\n  - OpenMetricsText0.0.1\n  - PrometheusText1.0.0\n  - PrometheusText0.0.4\n  scrape_native_histograms: false\n  always_scrape_classic_histograms: false\n  convert_classic_histograms_to_nhcb: false\n  metrics_path: /metrics\n  scheme: http\n  enable_compression: true\n  metric_name_validation_scheme: utf8\n  metric_name_escaping_scheme: allow-utf-8\n  extra_scrape_metrics: false\n  follow_redirects: true\n  enable_http2: true\nalerting:\n  alertmanagers:\n  - static_configs:\n    - targets:\n      - alertmanager:9093\n"}}"#
         ]],
     );
     check(
@@ -209,13 +209,13 @@ async fn expressions_are_returned_as_syntax_trees() {
     check(
         parse("topk by (x) (2, rate(up{job!=\"a\"}[5m] offset 1m))").await,
         expect![[
-            r#"200 {"status":"success","data":{"type":"aggregation","op":"topk","expr":{"type":"call","func":{"name":"rate","argTypes":["matrix"],"variadic":0,"returnType":"vector"},"args":[{"type":"matrixSelector","range":300000,"name":"up","matchers":[{"name":"__name__","value":"up","type":"="},{"name":"job","value":"a","type":"!="}],"offset":60000,"timestamp":null,"startOrEnd":null,"anchored":false,"smoothed":false}]},"param":{"type":"numberLiteral","val":"2"},"grouping":["x"],"without":false}}"#
+            r#"200 {"status":"success","data":{"type":"aggregation","op":"topk","expr":{"type":"call","func":{"name":"rate","argTypes":["matrix"],"variadic":0,"returnType":"vector"},"args":[{"type":"matrixSelector","range":300000,"rangeExpr":null,"name":"up","matchers":[{"name":"__name__","value":"up","type":"="},{"name":"job","value":"a","type":"!="}],"offset":60000,"offsetExpr":null,"timestamp":null,"startOrEnd":null,"anchored":false,"smoothed":false}]},"param":{"type":"numberLiteral","val":"2"},"grouping":["x"],"without":false}}"#
         ]],
     );
     check(
         parse("a @ 1.5 * on (x) group_left (y) b @ end()").await,
         expect![[
-            r#"200 {"status":"success","data":{"type":"binaryExpr","op":"*","lhs":{"type":"vectorSelector","name":"a","matchers":[{"name":"__name__","value":"a","type":"="}],"offset":0,"timestamp":1500,"startOrEnd":null,"anchored":false,"smoothed":false},"rhs":{"type":"vectorSelector","name":"b","matchers":[{"name":"__name__","value":"b","type":"="}],"offset":0,"timestamp":null,"startOrEnd":"end","anchored":false,"smoothed":false},"matching":{"card":"many-to-one","labels":["x"],"on":true,"include":["y"],"fillValues":{"lhs":null,"rhs":null}},"bool":false}}"#
+            r#"200 {"status":"success","data":{"type":"binaryExpr","op":"*","lhs":{"type":"vectorSelector","name":"a","matchers":[{"name":"__name__","value":"a","type":"="}],"offset":0,"offsetExpr":null,"timestamp":1500,"startOrEnd":null,"anchored":false,"smoothed":false},"rhs":{"type":"vectorSelector","name":"b","matchers":[{"name":"__name__","value":"b","type":"="}],"offset":0,"offsetExpr":null,"timestamp":null,"startOrEnd":"end","anchored":false,"smoothed":false},"matching":{"card":"many-to-one","labels":["x"],"on":true,"include":["y"],"fillValues":{"lhs":null,"rhs":null}},"bool":false}}"#
         ]],
     );
     check(
@@ -227,7 +227,7 @@ async fn expressions_are_returned_as_syntax_trees() {
     check(
         parse("min_over_time((a)[1h:1m] @ start())").await,
         expect![[
-            r#"200 {"status":"success","data":{"type":"call","func":{"name":"min_over_time","argTypes":["matrix"],"variadic":0,"returnType":"vector"},"args":[{"type":"subquery","range":3600000,"step":60000,"expr":{"type":"parenExpr","expr":{"type":"vectorSelector","name":"a","matchers":[{"name":"__name__","value":"a","type":"="}],"offset":0,"timestamp":null,"startOrEnd":null,"anchored":false,"smoothed":false}},"offset":0,"timestamp":null,"startOrEnd":"start"}]}}"#
+            r#"200 {"status":"success","data":{"type":"call","func":{"name":"min_over_time","argTypes":["matrix"],"variadic":0,"returnType":"vector"},"args":[{"type":"subquery","range":3600000,"rangeExpr":null,"step":60000,"stepExpr":null,"expr":{"type":"parenExpr","expr":{"type":"vectorSelector","name":"a","matchers":[{"name":"__name__","value":"a","type":"="}],"offset":0,"offsetExpr":null,"timestamp":null,"startOrEnd":null,"anchored":false,"smoothed":false}},"offset":0,"offsetExpr":null,"timestamp":null,"startOrEnd":"start"}]}}"#
         ]],
     );
     check(

@@ -195,7 +195,7 @@ async fn rejected_samples_are_reported_and_the_others_are_stored() {
     let cluster = cluster(&[Healthy]).await;
     let invalid = series(&[("a", "1")], &[(0, 1.0)]);
     let ahead = series(&[("__name__", "b")], &[(-5, 2.0), (601, 3.0)]);
-    let answer = send(&cluster, PROTOBUF, &body(vec![invalid.clone(), one, ahead])).await;
+    let answer = send(&cluster, PROTOBUF, &body(vec![one, ahead, invalid])).await;
     check(
         &answer,
         expect![[r#"
@@ -209,8 +209,16 @@ async fn rejected_samples_are_reported_and_the_others_are_stored() {
             r#"{__name__="b"} [-5000] [2.0]"#
         ]
     );
-    // Like Prometheus, ignore series with invalid labels and respond with success.
-    assert_eq!(send(&cluster, PROTOBUF, &body(vec![invalid])).await, "204 ");
+    let repeated = series(
+        &[("__name__", "c"), ("rack", "1"), ("rack", "2")],
+        &[(0, 1.0)],
+    );
+    check(
+        &send(&cluster, PROTOBUF, &body(vec![repeated])).await,
+        expect![[r#"
+            400 invalid metric name or labels, got {"__name__"="c", "rack"="1", "rack"="2"}
+        "#]],
+    );
     let metrics = cluster.get("/metrics").await.1;
     let counted = "prometheus_api_remote_write_invalid_labels_samples_total 2";
     assert!(metrics.lines().any(|l| l == counted), "{metrics}");
@@ -381,4 +389,29 @@ async fn known_series_are_sent_by_id_unless_that_would_reorder_their_samples() {
     });
     // The double knows no IDs, so the second write is repeated with all labels.
     assert_eq!(counts.collect::<Vec<_>>(), [(0, 1), (2, 2), (0, 4)]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_body_of_the_other_version_is_no_success() {
+    use remote::Version::{V1, V2};
+    let cluster = cluster(&[Healthy]).await;
+    for (sent, named) in [(V1, V2), (V2, V1)] {
+        let labels = Labels::from_pairs([("__name__", "a")]);
+        let sample = model::Sample {
+            at: Default::default(),
+            value: 1.0,
+        };
+        let mut encoder = remote::Encoder::new(sent);
+        encoder.add_series(&model::Series::from_samples(labels, vec![sample]));
+        let answer = send(
+            &cluster,
+            &format!("content-type: {}\r\n", named.content_type()),
+            &encoder.take(),
+        )
+        .await;
+        assert!(
+            answer.starts_with("400 the header Content-Type"),
+            "{answer}"
+        );
+    }
 }

@@ -110,6 +110,7 @@ impl Alertmanager {
             }
         }
         self.metrics.queued.remove(&label);
+        self.metrics.notification_seconds.remove(&label);
         self.metrics.alerts_sent.remove(&label);
         self.metrics.notification_errors.remove(&label);
         self.metrics.alerts_dropped.remove(&label);
@@ -126,12 +127,15 @@ impl Alertmanager {
     async fn send(&self, batch: &[Arc<PostableAlert>]) {
         let alerts: Vec<&PostableAlert> = batch.iter().map(|alert| &**alert).collect();
         let body = serde_json::to_vec(&alerts).expect("strings are valid JSON");
+        let begun = tokio::time::Instant::now();
         let sent = self.client.post_json(&self.url, body, self.timeout).await;
         let (label, n_alerts) = (self.label(), batch.len());
         match sent {
             Ok(_) => {
                 let sent = self.metrics.alerts_sent.get_or_create(&label);
                 sent.inc_by(n_alerts as u64);
+                let seconds = self.metrics.notification_seconds.get_or_create(&label);
+                seconds.observe(begun.elapsed().as_secs_f64());
             }
             Err(error) => {
                 warn!(alertmanager = self.url, n_alerts, error = %Chain(&error), "sending alerts failed");

@@ -3,10 +3,10 @@
 //! Source: `CheckRules` in Prometheus, `cmd/promtool/main.go`.
 use std::path::Path;
 
-use model::{Labels, NameValidation};
+use model::{Labels, NameValidation, quote::quote};
 
 use super::{CheckOptions, Report};
-use crate::{ParseContext, RuleGroup, UnreadDocument, read_text, rules};
+use crate::{ParseContext, RuleGroup, UnreadDocument, absent_own_metrics, read_text, rules};
 
 /// Checks rule files.
 pub fn check_rules(
@@ -86,6 +86,14 @@ fn check_content(
             return;
         }
     };
+    for rule in groups.iter().flat_map(|group| &group.rules) {
+        for what in absent_own_metrics(&rule.expr) {
+            report.out(format!(
+                "  WARNING: the rule {} reads {what}",
+                quote(rule.name())
+            ));
+        }
+    }
     let duplicates = if options.duplicate_rules {
         duplicates(&groups)
     } else {

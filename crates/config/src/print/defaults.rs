@@ -1,14 +1,14 @@
 //! Default values that are added to the configuration before it is shown.
 use std::collections::BTreeMap;
 
-use model::format_duration;
+use model::{NameValidation, format_duration};
 
 use crate::{
     Config, ScrapeJob,
     yaml::{Key, Node, Position, Value},
 };
 
-/// Adds the defaults of `global` and of the jobs to the main file `root`, and expands its external labels.
+/// Adds the defaults of `global`, of the jobs and of the outputs to the main file `root`, and expands its external labels.
 pub(super) fn with_defaults(mut root: Node, config: &Config) -> Node {
     if root.is_null() {
         root.value = Value::Mapping(Vec::new());
@@ -24,6 +24,13 @@ pub(super) fn with_defaults(mut root: Node, config: &Config) -> Node {
     ] {
         fill(section, name, text(&format_duration(span)));
     }
+    for (name, value) in [
+        ("metric_name_validation_scheme", validation(global.names)),
+        ("scrape_native_histograms", flag(global.native_histograms)),
+        ("extra_scrape_metrics", flag(global.extra_metrics)),
+    ] {
+        fill(section, name, value);
+    }
     let labels = global.external_labels.iter();
     let labels: Vec<_> = labels
         .map(|(name, value)| (key(name), text(value)))
@@ -31,6 +38,7 @@ pub(super) fn with_defaults(mut root: Node, config: &Config) -> Node {
     if !labels.is_empty() {
         set(section, "external_labels", node(Value::Mapping(labels)));
     }
+    fill_outputs(&mut root);
     if let Some(jobs) = job_list(&mut root) {
         let configured = config.jobs.iter().map(|job| (job.name.as_str(), job));
         let configured: BTreeMap<&str, &ScrapeJob> = configured.collect();
@@ -47,23 +55,33 @@ pub(super) fn with_defaults(mut root: Node, config: &Config) -> Node {
     root
 }
 
-/// Appends `jobs` to the scrape jobs of `root`.
-pub(super) fn with_jobs(mut root: Node, jobs: Vec<Node>) -> Node {
-    if jobs.is_empty() {
-        return root;
+/// Appends `more` to the list at `path` in `section`.
+pub(super) fn append(section: &mut Node, path: &[&str], more: Vec<Node>) {
+    match (path, &mut section.value) {
+        _ if more.is_empty() => {}
+        ([], Value::Sequence(items)) => items.extend(more),
+        ([], other) => *other = Value::Sequence(more),
+        ([name, rest @ ..], value) => {
+            if matches!(value, Value::Null) {
+                *value = Value::Mapping(Vec::new());
+            }
+            fill(section, name, node(Value::Mapping(Vec::new())));
+            if let Some(inner) = get(section, name) {
+                append(inner, rest, more);
+            }
+        }
     }
-    if root.is_null() {
-        root.value = Value::Mapping(Vec::new());
-    }
-    fill(&mut root, "scrape_configs", node(Value::Sequence(vec![])));
-    if let Some(existing) = job_list(&mut root) {
-        existing.extend(jobs);
-    }
-    root
+}
+
+/// Returns the items of the list at `path` in `section`.
+pub(super) fn list_at(section: &mut Node, path: &[&str]) -> Vec<Node> {
+    let list = path
+        .iter()
+        .try_fold(section, |section, name| get(section, name));
+    list.map_or_else(Vec::new, |list| list.items().to_vec())
 }
 
 fn fill_job(section: &mut Node, job: &ScrapeJob) {
-    let flag = |is_on: bool| text(&is_on.to_string());
     let protocols = job.protocols.iter().map(|protocol| text(protocol.as_str()));
     let protocols = node(Value::Sequence(protocols.collect()));
     for (name, value) in [
@@ -75,13 +93,68 @@ fn fill_job(section: &mut Node, job: &ScrapeJob) {
         ("scrape_interval", text(&format_duration(job.interval))),
         ("scrape_timeout", text(&format_duration(job.timeout))),
         ("scrape_protocols", protocols),
+        ("scrape_native_histograms", flag(job.native_histograms)),
+        (
+            "always_scrape_classic_histograms",
+            flag(job.always_classic_histograms),
+        ),
+        (
+            "convert_classic_histograms_to_nhcb",
+            flag(job.classic_to_nhcb),
+        ),
         ("metrics_path", text(&job.metrics_path)),
         ("scheme", text(&job.scheme)),
         ("enable_compression", flag(job.enable_compression)),
+        ("metric_name_validation_scheme", validation(job.names)),
+        ("metric_name_escaping_scheme", text(job.escaping.as_str())),
+        ("extra_scrape_metrics", flag(job.extra_metrics)),
         ("follow_redirects", flag(job.http.follow_redirects)),
         ("enable_http2", flag(job.http.enable_http2)),
     ] {
         fill(section, name, value);
+    }
+}
+
+/// Adds the defaults that [`crate::printed_outputs`] relies on.
+fn fill_outputs(root: &mut Node) {
+    if let Some(alerting) = get(root, "alerting") {
+        fill_rules(alerting, "alert_relabel_configs");
+        for entry in items(alerting, "alertmanagers") {
+            fill_rules(entry, "alert_relabel_configs");
+        }
+    }
+    for entry in items(root, "remote_write") {
+        fill_rules(entry, "write_relabel_configs");
+        fill(entry, "metadata_config", node(Value::Mapping(Vec::new())));
+        if let Some(metadata) = get(entry, "metadata_config") {
+            fill(metadata, "send", flag(true));
+        }
+    }
+    for entry in items(root, "remote_read") {
+        fill(entry, "filter_external_labels", flag(true));
+    }
+}
+
+fn fill_rules(section: &mut Node, name: &str) {
+    for rule in items(section, name) {
+        for (name, value) in [
+            ("separator", ";"),
+            ("replacement", "$1"),
+            ("action", "replace"),
+        ] {
+            // A field without a value is empty, and does not have its default.
+            if matches!(&rule.value, Value::Mapping(all) if all.iter().all(|(key, _)| key.text != name))
+            {
+                set(rule, name, text(value));
+            }
+        }
+    }
+}
+
+fn items<'n>(section: &'n mut Node, name: &str) -> &'n mut [Node] {
+    match get(section, name).map(|list| &mut list.value) {
+        Some(Value::Sequence(items)) => items,
+        _ => &mut [],
     }
 }
 
@@ -136,6 +209,17 @@ fn key(name: &str) -> Key {
         text: name.to_owned(),
         line: 0,
     }
+}
+
+fn flag(is_on: bool) -> Node {
+    text(&is_on.to_string())
+}
+
+fn validation(names: NameValidation) -> Node {
+    text(match names {
+        NameValidation::Utf8 => "utf8",
+        NameValidation::Legacy => "legacy",
+    })
 }
 
 fn text(value: &str) -> Node {

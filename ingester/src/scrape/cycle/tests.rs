@@ -317,6 +317,16 @@ fn metadata_is_returned_when_it_changes() {
     assert_eq!(scraper.scrape("a 1\n").metadata, Some(vec![]));
 }
 
+#[test]
+fn a_target_that_is_down_from_its_start_has_the_metadata_before_the_error() {
+    let mut scraper = Scraper::new(rules());
+    let page = "# TYPE a counter\na 1\n{{\n# TYPE b gauge\n";
+    assert_eq!(scraper.scrape(page).metadata.unwrap().len(), 1);
+    assert_eq!(scraper.scrape(page).metadata, None);
+    assert_eq!(scraper.scrape("a 1\n").metadata, Some(vec![]));
+    assert_eq!(scraper.scrape(page).metadata, None);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 

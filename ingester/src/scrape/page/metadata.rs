@@ -54,7 +54,7 @@ impl Page {
                     }
                     Ok::<(), SyntaxError>(())
                 };
-                // Cannot fail: the page was accepted.
+                // The metadata before an error counts.
                 let _ = read_protobuf(&self.bytes, HistogramOptions::default(), add);
             }
         }
