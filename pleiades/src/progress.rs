@@ -29,6 +29,12 @@ impl Default for Progress {
     }
 }
 
+/// Returns "1 sample" or "1,234 samples".
+pub(crate) fn samples(n: u64) -> String {
+    let plural = if n == 1 { "" } else { "s" };
+    format!("{} sample{plural}", indicatif::HumanCount(n))
+}
+
 impl Progress {
     /// Shows the bar for a `total` amount of work.
     pub(crate) fn begin(&self, total: u64) {

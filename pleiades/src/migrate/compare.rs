@@ -1,6 +1,6 @@
 //! `pleiades compare`: says whether it is safe to switch from a Prometheus that runs beside Pleiades.
 //!
-//! Targets come first, then the definitions of rules, series, queries, and the history. A difference gets the cause of an earlier one from which it follows.
+//! Settings and targets come first, then the definitions of rules, series, queries, and the history. A difference gets the cause of an earlier one from which it follows.
 mod bounds;
 mod comparison;
 pub(crate) mod dashboards;
@@ -10,6 +10,7 @@ mod noise;
 mod report;
 mod rules;
 mod servers;
+mod settings;
 mod sides;
 mod variables;
 
@@ -55,6 +56,9 @@ pub(crate) struct Compare {
     /// Leave out the targets, series, alerts and rules of this selector, such as '{job="prometheus"}'. May be repeated.
     #[arg(long, value_name = "SELECTOR", value_parser = promql::parse_selector)]
     ignore: Vec<Selector>,
+    /// Accept a difference in this setting, as the report names it, or in all of a section such as remote_write. May be repeated.
+    #[arg(long, value_name = "NAME", value_parser = settings::parse_name)]
+    ignore_setting: Vec<String>,
     /// By how many percent values may differ, beyond their own changes between two scrapes.
     #[arg(long, default_value_t = 5.0)]
     tolerance: f64,
@@ -92,6 +96,10 @@ impl Compare {
             (0.0..100.0).contains(&self.tolerance),
             "--tolerance must be at least 0, and below 100"
         );
+        ensure!(
+            self.start.is_none_or(|start| start <= SystemClock.now()),
+            "--start is in the future; a number stands for seconds since 1970"
+        );
         let dashboards = self
             .dashboards
             .iter()
@@ -108,6 +116,7 @@ impl Compare {
             servers::get(&apis, "targets?state=active").await?,
             servers::get(&apis, "rules").await?,
         );
+        servers::check_roles(&apis).await?;
         let (targets, groups) = (
             Both::from_fn(|side| items(&targets[side]["activeTargets"])),
             Both::from_fn(|side| items(&groups[side]["groups"])),
@@ -135,6 +144,7 @@ impl Compare {
         };
         let mut comparison = Comparison::new(&servers, self.tolerance / 100.0).await?;
 
+        settings::compare(&servers.apis, &self.ignore_setting, &mut comparison.report).await;
         comparison.targets(targets).await?;
         let shared_rules = rules::compare(groups, &mut comparison);
         let names = servers::get(

@@ -8,7 +8,6 @@ mod destination;
 use std::{path::PathBuf, sync::Arc, time::Instant};
 
 use anyhow::{Context as _, ensure};
-use indicatif::HumanCount;
 use model::{Matcher, Millis, TimeRange, Timestamp};
 use runtime::{Clock as _, SystemClock};
 
@@ -21,7 +20,7 @@ use super::{
 use crate::{
     api::{Api, selector_of},
     client::ClientArgs,
-    progress::Progress,
+    progress::{Progress, samples},
     time::{date, timestamp},
 };
 
@@ -118,8 +117,8 @@ impl Export {
         crate::print(&match written.range {
             None => "There are no selected samples to export.".to_owned(),
             Some(range) => format!(
-                "Exported {} samples from {} to {} in {:.1} s. Blocks: {}.",
-                HumanCount(written.n_samples),
+                "Exported {} from {} to {} in {:.1} s. Blocks: {}.",
+                samples(written.n_samples),
                 date(range.start()),
                 date(range.end()),
                 begun.elapsed().as_secs_f64(),

@@ -81,6 +81,10 @@ impl<'a> Pieces<'a> {
         }
     }
 
+    pub(super) fn selectors(&self) -> &[Vec<Matcher>] {
+        &self.selectors
+    }
+
     /// Passes all selected samples in `range` to `sink`. Chunks may have samples outside of it. Blocks.
     pub(super) fn read(&mut self, range: TimeRange, sink: &mut Sink<'_>) -> anyhow::Result<()> {
         let parts = self.parts(range)?;

@@ -1,4 +1,7 @@
 //! The requests with which the history of a running Prometheus or Pleiades is read.
+//!
+//! Prometheus lists the labels of its head only for the times of the head's in-order samples. A sample that came out of order may be
+//! much older, so a list of labels never proves that a time has no samples.
 use std::{collections::BTreeSet, time::Duration};
 
 use anyhow::{Context as _, anyhow, bail, ensure};
@@ -8,7 +11,11 @@ use http::StatusCode;
 use model::{Labels, METRIC_NAME, MatchOp, Matcher, Millis, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use remote::query::{ChunkedSeries, Query, ReadRequest, decode_frames};
-use tokio::time::{Instant, sleep};
+use serde_json::Value;
+use tokio::{
+    sync::OnceCell,
+    time::{Instant, sleep},
+};
 
 use crate::api::{self, Api, items, text};
 
@@ -21,6 +28,7 @@ const MAX_RESPONSE_BYTES: u64 = 64 << 20;
 /// A server with Prometheus' API and remote read.
 pub(super) struct Server {
     api: Api,
+    head_time: OnceCell<Option<Timestamp>>,
     /// What it has said about samples that it has lost.
     pub(super) warnings: Mutex<BTreeSet<String>>,
 }
@@ -42,10 +50,22 @@ fn selective(matchers: &[Matcher]) -> anyhow::Result<Vec<Matcher>> {
     Ok(all)
 }
 
+/// Returns the parameters of a list of labels or series.
+fn list_form(matchers: &[Matcher], range: TimeRange) -> anyhow::Result<String> {
+    let bounds = [("start", range.start()), ("end", range.end())].into_iter();
+    let bounds = bounds.filter(|(_, at)| ![Timestamp::MIN, Timestamp::MAX].contains(at));
+    let mut form = Vec::from_iter(bounds.map(|(name, at)| (name, at.as_seconds().to_string())));
+    if !matchers.is_empty() {
+        form.push(("match[]", api::selector_of(&selective(matchers)?)));
+    }
+    Ok(api::form(&form))
+}
+
 impl Server {
     pub(super) fn new(api: &Api) -> Self {
         Self {
             api: api.clone(),
+            head_time: OnceCell::new(),
             warnings: Mutex::default(),
         }
     }
@@ -105,12 +125,28 @@ impl Server {
             .context("cannot find the external labels in the configuration")
     }
 
+    async fn get(&self, path: &str) -> anyhow::Result<Value> {
+        let request = self.api.request(path);
+        api::success(&self.exchange(&request, None).await?.body)
+            .with_context(|| format!("cannot get {}", fetch::without_password(&request.url)))
+    }
+
+    /// Returns a time that the head has reached, if the server tells it.
+    async fn head_time(&self) -> Option<Timestamp> {
+        let ask = async || {
+            let stats = self.api.get("status/tsdb?limit=1").await.ok()?;
+            stats["headStats"]["maxTime"]
+                .as_i64()
+                .map(Timestamp::from_millis)
+        };
+        *self.head_time.get_or_init(ask).await
+    }
+
     /// Returns the texts at `path`. An answer with a warning is incomplete, so it is asked for again when all that is left of `range` is reachable.
     async fn list(&self, path: &str, range: TimeRange) -> anyhow::Result<BTreeSet<String>> {
-        let (request, mut all) = (self.api.request(path), BTreeSet::new());
+        let mut all = BTreeSet::new();
         for is_last in [false, true] {
-            let answer = api::success(&self.exchange(&request, None).await?.body)
-                .with_context(|| format!("cannot get {}", fetch::without_password(&request.url)))?;
+            let answer = self.get(path).await?;
             all.extend(
                 items(&answer["data"])
                     .iter()
@@ -140,16 +176,55 @@ impl Server {
         // An index may list a series by the time of its scrape, which can differ from that of its sample.
         let margin = Millis::from_seconds(3600);
         let range = TimeRange::between(range.start() - margin, range.end() + margin);
-        let mut form = vec![
-            ("start", range.start().as_seconds().to_string()),
-            ("end", range.end().as_seconds().to_string()),
-        ];
-        if !matchers.is_empty() {
-            form.push(("match[]", api::selector_of(&selective(matchers)?)));
-        }
+        let head_time = self.head_time().await.unwrap_or(range.start());
+        let head = TimeRange::between(head_time.max(range.start()), Timestamp::MAX);
         let name: String = url::form_urlencoded::byte_serialize(name.as_bytes()).collect();
-        let path = format!("label/{name}/values?{}", api::form(&form));
-        self.list(&path, range).await
+        let mut all = BTreeSet::new();
+        // The head comes first, since a compaction may move its samples into blocks meanwhile.
+        for listed in [head, range] {
+            let path = format!("label/{name}/values?{}", list_form(matchers, listed)?);
+            all.extend(self.list(&path, listed).await?);
+        }
+        Ok(all)
+    }
+
+    /// Returns one of the selected series in `range`. Prometheus 2.42 ignores the limit and sends all, so the caller should expect none.
+    async fn any_series(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+    ) -> anyhow::Result<Option<Labels>> {
+        let form = list_form(&selective(matchers)?, range)?;
+        let answer = self.get(&format!("series?limit=1&{form}")).await?;
+        Ok(items(&answer["data"]).first().map(api::labels))
+    }
+
+    /// Returns true if there are samples in `range`, for which no labels are listed.
+    async fn has_late_samples(&self, range: TimeRange) -> anyhow::Result<bool> {
+        // Remote read comes first, since a list of series would also fetch all that the server's own `remote_read` reaches.
+        match self.read(&[], range).await {
+            Ok(Answer::Series(all, _)) => Ok(!all.is_empty()),
+            _ => Ok(self.any_series(&[], range).await?.is_some()),
+        }
+    }
+
+    /// Returns a selected series of which a query finds samples in `range`, for a caller that has read none.
+    pub(super) async fn find_unread(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+    ) -> anyhow::Result<Option<Labels>> {
+        let Some(series) = self.any_series(matchers, range).await? else {
+            return Ok(None);
+        };
+        let own = series
+            .iter()
+            .map(|(name, value)| Matcher::equal(name, value));
+        let selector = api::selector_of(&Vec::from_iter(own.chain(matchers.iter().cloned())));
+        let span = (range.end() - range.start()).as_millis().max(1);
+        let query = format!("count_over_time({selector}[{span}ms])");
+        let found = self.api.label_sets(&query, range.end()).await?;
+        Ok((!found.is_empty()).then_some(series))
     }
 
     /// Returns a midnight before which the server has no samples, unless it has none until `end`.
@@ -158,10 +233,11 @@ impl Server {
         let has_samples_before = async |day: i64| {
             let last = (midnight(day) - Millis::new(1)).min(end);
             // Pleiades looks into its archive only for a list with a start, and finds the names of metrics there soonest.
-            let start = if day > 0 { "start=0&" } else { "" };
-            let path = format!("label/__name__/values?{start}end={}", last.as_seconds());
-            let names = self.list(&path, TimeRange::between(Timestamp::MIN, last));
-            anyhow::Ok(!names.await?.is_empty())
+            let start = if day > 0 { midnight(0) } else { Timestamp::MIN };
+            let range = TimeRange::between(start, last);
+            let path = format!("label/__name__/values?{}", list_form(&[], range)?);
+            let names = self.list(&path, range).await?;
+            anyhow::Ok(!names.is_empty() || self.has_late_samples(range).await?)
         };
         let (mut without, mut with) = (0, end.as_millis().div_euclid(DAY.as_millis()) + 1);
         ensure!(

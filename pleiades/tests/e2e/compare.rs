@@ -68,6 +68,7 @@ async fn an_equal_shadow_differs_in_nothing_and_planted_differences_get_their_ca
         let (code, output) = printed(&[
             "compare",
             "--json",
+            "--ignore-setting=alertmanagers",
             &start,
             "--url",
             api.url(),
@@ -80,13 +81,16 @@ async fn an_equal_shadow_differs_in_nothing_and_planted_differences_get_their_ca
         (code, serde_json::from_str::<Value>(&output).expect(&output))
     };
 
-    let compared =
-        json!({"targets": 5, "series": 40, "rules": 2, "alerts": 1, "panels": 3, "histories": 9});
+    let compared = json!({"targets": 5, "series": 40, "rules": 2, "alerts": 1, "panels": 3, "settings": 1, "histories": 9});
+    let note = format!(
+        "Ignored: the setting `alertmanagers.http://{}/api/v2/alerts` exists only in Pleiades.",
+        pages.address()
+    );
     assert_eq!(
         compare(&shadow).await,
         (
             0,
-            json!({"equal": true, "compared": compared, "empty": 0, "skipped": [], "uncompared": [], "notes": [], "differences": [], "lacking": [], "remedies": []})
+            json!({"equal": true, "compared": compared, "empty": 0, "skipped": [], "uncompared": [], "notes": [note], "differences": [], "lacking": [], "remedies": []})
         )
     );
     assert_eq!(pages.alerts(), [] as [Value; 0]);
@@ -199,5 +203,172 @@ async fn what_is_missing_or_not_compared_is_named_until_prometheus_can_be_switch
             code,
             wanted,
         );
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn whatever_decides_who_is_paged_and_what_leaves_is_compared() {
+    const CONFIG: &str = "
+global: {external_labels: {site: a}}
+rule_files: ['DIR/rules.yml']
+alerting:
+  alert_relabel_configs: [{target_label: replica, replacement: ''}, {action: labeldrop, regex: pod}]
+  alertmanagers: [{bearer_token: t, static_configs: [{targets: ['MOCK']}]}]
+remote_write:
+- {url: 'http://me:secret@MOCK/write', headers: {Team: a}, write_relabel_configs: [{source_labels: [job], regex: a, action: keep}]}
+remote_read: [{url: 'http://MOCK/read', required_matchers: {job: far}, basic_auth: {username: me, password: secret}}]
+";
+    let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
+    let (file, mock) = (dir.path().join("own.yml"), pages.address());
+    let config = CONFIG
+        .replace("MOCK", &mock)
+        .replace("DIR", dir.path().to_str().unwrap());
+    let rules =
+        "groups: [{name: g, rules: [{alert: Silent, expr: prometheus_tsdb_head_chunks > 1e9}]}]";
+    fs::write(dir.path().join("rules.yml"), rules).unwrap();
+    fs::write(&file, &config).unwrap();
+    let (_peer, peer) = prometheus(&dir.path().join("peer"), &config).await;
+    let (_own, api) = start_all(
+        &file,
+        &dir.path().join("own"),
+        &["--shadow", "--web.enable-lifecycle"],
+    )
+    .await;
+    let wait_for = async |api: &Api, n: usize| {
+        until("the Alertmanagers and the rules are known", async || {
+            equal(
+                api.data("/api/v1/rules").await?["groups"][0].is_null(),
+                false,
+            )?;
+            let found = api.data("/api/v1/alertmanagers").await?;
+            equal(
+                found["activeAlertmanagers"].as_array().map(Vec::len),
+                Some(n),
+            )
+        })
+        .await;
+    };
+    let line = ["compare", "--url", api.url(), "--against", peer.url()];
+    wait_for(&peer, 1).await;
+    wait_for(&api, 1).await;
+    assert_prints(
+        printed(&line).await,
+        0,
+        "The rule `Silent` reads prometheus_tsdb_head_chunks",
+    );
+
+    let planted = config
+        .replace("site: a", "")
+        .replace(", replacement: ''", "")
+        .replace(&format!("['{mock}']"), "[]")
+        .replace("keep", "drop")
+        .replace("job: far", "job: near");
+    fs::write(&file, planted).unwrap();
+    api.post("/-/reload").await.unwrap();
+    wait_for(&api, 0).await;
+    let (code, report) = printed(&line).await;
+    let report = report.replace(&mock, "MOCK");
+    let causes = report.lines().filter_map(|line| {
+        line.strip_prefix("the setting ")?
+            .strip_suffix(" (1 setting)")
+    });
+    let wanted = [
+        "`alert_relabel_configs` differs",
+        "`alertmanagers.0` exists only in Pleiades",
+        "`alertmanagers.MOCK` exists only in Prometheus",
+        "`alertmanagers.http://MOCK/api/v2/alerts` exists only in Prometheus",
+        "`external_labels.site` exists only in Prometheus",
+        "`remote_read.http://MOCK/read` differs",
+        "`remote_write.http://me:xxxxx@MOCK/write` differs",
+    ];
+    assert_eq!(
+        (code, Vec::from_iter(causes)),
+        (1, wanted.into()),
+        "{report}"
+    );
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn samples_that_prometheus_has_only_out_of_order_are_missed_and_then_imported() {
+    let dir = tempfile::tempdir().unwrap();
+    let config =
+        "global: {external_labels: {site: a}}\nstorage: {tsdb: {out_of_order_time_window: 7d}}";
+    let file = dir.path().join("own.yml");
+    fs::write(&file, config).unwrap();
+    let (_peer, peer) = prometheus(&dir.path().join("peer"), config).await;
+    let (_own, api) = start_all(&file, &dir.path().join("own"), &["--web.enable-admin-api"]).await;
+    let end = now() as i64 * 1000;
+    // One late series has a label of its own that equals the external one.
+    for (ship, site, ages) in [
+        ("near", "", 15..16),
+        ("far", "", 2880..3000),
+        ("far", "a", 2880..2900),
+    ] {
+        let labels = Labels::from_pairs([("__name__", ship), ("instance", ship), ("site", site)]);
+        let samples = ages.rev().map(|age| (end - 60_000 * age, 1.0));
+        assert_eq!(
+            peer.write(write_request([(labels, samples)]))
+                .await
+                .unwrap(),
+            204
+        );
+    }
+    let compare = ["compare", "--url", api.url(), "--against", peer.url()];
+    assert_prints(printed(&compare).await, 1, r#"{__name__="far"}"#);
+    assert_prints(
+        printed(&["import", "--url", api.url(), peer.url()]).await,
+        0,
+        "Imported 141 samples",
+    );
+    assert_eq!(
+        api.value("count_over_time(far{site='a'}[7d])")
+            .await
+            .unwrap(),
+        20.0
+    );
+    assert_prints(printed(&compare).await, 0, "Nothing differs.");
+
+    // This one answers queries with the samples of the first, and its remote read returns only its own.
+    let config = format!(
+        "remote_read: [{{url: '{}/api/v1/read', read_recent: true}}]",
+        api.url()
+    );
+    let (_front, front) = prometheus(&dir.path().join("front"), &config).await;
+    let start = format!("--start={}", end / 1000 - 3 * 86_400);
+    let import = printed(&["import", &start, "--url", api.url(), front.url()]).await;
+    assert_prints(import, 1, "its remote read returns none");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_comparison_that_could_not_find_missing_history_fails() {
+    let dir = tempfile::tempdir().unwrap();
+    let (_peer, peer) = prometheus(&dir.path().join("peer"), "").await;
+    let file = dir.path().join("own.yml");
+    fs::write(
+        &file,
+        format!("remote_read: [{{url: '{}/api/v1/read'}}]", peer.url()),
+    )
+    .unwrap();
+    let (_own, api) = start_all(&file, &dir.path().join("own"), &[]).await;
+    for (url, against, flag, wanted) in [
+        (
+            &api,
+            &peer,
+            "--ignore-setting=remote_read",
+            "compare without that entry",
+        ),
+        (&api, &peer, "--start=2999-01-01", "in the future"),
+        (&api, &api, "--json", "the same server"),
+        (&peer, &api, "--json", "belongs in --against"),
+    ] {
+        let line = [
+            "compare",
+            "--url",
+            url.url(),
+            "--against",
+            against.url(),
+            flag,
+        ];
+        assert_prints(printed(&line).await, 2, wanted);
     }
 }

@@ -1,12 +1,11 @@
 //! The differences, grouped by their causes.
 use std::collections::BTreeMap;
 
-use indicatif::HumanCount;
 use model::{TimeRange, Timestamp};
 use serde::Serialize;
 use serde_json::json;
 
-use crate::time::date;
+use crate::{progress::samples, time::date};
 
 const MAX_EXAMPLES: usize = 3;
 /// The text has so many causes, or items of a list, and JSON all.
@@ -21,6 +20,7 @@ pub(super) enum Area {
     Rules,
     Alerts,
     Panels,
+    Settings,
     /// The metrics whose samples are counted over the whole time.
     Histories,
 }
@@ -186,10 +186,10 @@ impl Report {
         }
         let lacking = self.lacking().into_iter().map(|(range, n_samples)| {
             format!(
-                "{} to {}: {} samples",
+                "{} to {}: {}",
                 date(range.start()),
                 date(range.end()),
-                HumanCount(n_samples)
+                samples(n_samples)
             )
         });
         add_list(

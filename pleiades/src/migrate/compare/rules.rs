@@ -74,6 +74,11 @@ pub(super) fn compare(groups: Both<&[Value]>, comparison: &mut Comparison<'_>) -
         Vec::from_iter(all.filter(|rule| !comparison.servers.is_ignored(&rule.output)))
     });
     let (mut unmatched, mut shared) = (BTreeMap::<Labels, Both<Vec<Rule>>>::new(), Vec::new());
+    for rule in &own {
+        let absent = config::absent_own_metrics(&rule.query).into_iter();
+        let notes = absent.map(|what| format!("The rule `{}` reads {what}.", rule.name));
+        comparison.report.notes.extend(notes);
+    }
     for rule in own {
         unmatched
             .entry(rule.output.clone())

@@ -36,6 +36,23 @@ pub(super) async fn get(apis: &Both<Api>, path: &str) -> anyhow::Result<Both<Val
     })
 }
 
+/// Fails if the addresses are swapped, or are those of one process. Either would hide what Pleiades lacks.
+pub(super) async fn check_roles(apis: &Both<Api>) -> anyhow::Result<()> {
+    let build = apis.pleiades.get("status/buildinfo").await?;
+    ensure!(
+        text(&build["goVersion"]).is_empty(),
+        "--url is not the address of Pleiades; that of Prometheus belongs in --against"
+    );
+    // A team may not see this status.
+    if let Ok(both) = get(apis, "status/runtimeinfo").await {
+        ensure!(
+            both.prometheus["startTime"] != both.pleiades["startTime"],
+            "--url and --against are addresses of the same server"
+        );
+    }
+    Ok(())
+}
+
 impl Servers {
     pub(super) fn before(&self, n_steps: i64) -> Timestamp {
         self.end - Millis::new(n_steps * self.step.as_millis())

@@ -4,6 +4,8 @@ use std::collections::BTreeMap;
 use indicatif::HumanCount;
 use model::{Series, TimeRange};
 
+use crate::progress::samples;
+
 /// Why samples were not stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Reason {
@@ -67,7 +69,7 @@ impl Balance {
 
     /// Describes all but the stored samples.
     pub(super) fn lines(&self) -> Vec<String> {
-        let mut lines = vec![format!("Read {} samples.", HumanCount(self.n_read))];
+        let mut lines = vec![format!("Read {}.", samples(self.n_read))];
         if self.n_markers > 0 {
             lines.push(format!(
                 "Added {} staleness markers at the end of the source.",

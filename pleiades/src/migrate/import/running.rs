@@ -1,8 +1,8 @@
 //! Reads a running Prometheus or Pleiades by remote read, day by day, newest first.
 use std::sync::Arc;
 
-use anyhow::Context as _;
-use model::{GroupKey, Series, TimeRange};
+use anyhow::{Context as _, anyhow};
+use model::{GroupKey, Matcher, Series, TimeRange};
 use remote::query::ChunkedSeries;
 use runtime::{Clock as _, SystemClock};
 
@@ -13,6 +13,7 @@ use crate::{
         pieces::{Pieces, WORK},
         server::{Server, days},
     },
+    time::date,
 };
 
 /// A server with the time range that is read of it.
@@ -57,7 +58,9 @@ impl Running {
         let mut pieces = Pieces::new(&server, &selection.selectors, progress);
         progress.begin(WORK * all.len() as u64);
         for day in all.into_iter().rev() {
+            let mut n_series = 0;
             pieces.read(day, &mut |mut piece, range| {
+                n_series += piece.len();
                 // Series with the same timestamps travel together, since they share their blocks in the ingesters.
                 piece.sort_by_cached_key(|series| {
                     let first = series
@@ -73,6 +76,9 @@ impl Running {
                     .into_iter()
                     .try_for_each(|series| each(Event::Series(decode(series)?, range)).map(drop))
             })?;
+            if n_series == 0 {
+                check_empty(&server, pieces.selectors(), day, progress)?;
+            }
             if !each(Event::Day(day))? {
                 break;
             }
@@ -82,6 +88,24 @@ impl Running {
         }
         Ok(())
     }
+}
+
+/// Makes the import fail in the end if queries find samples on a `day` of which remote read has brought none.
+fn check_empty(
+    server: &Server,
+    selectors: &[Vec<Matcher>],
+    day: TimeRange,
+    progress: &Progress,
+) -> anyhow::Result<()> {
+    for matchers in selectors {
+        if let Some(series) = wait(server.find_unread(matchers, day))? {
+            let error = anyhow!(
+                "queries of the source find samples of {series}, but its remote read returns none; import them from the server or the blocks that store them"
+            );
+            progress.damage(&format!("the day from {}", date(day.start())), &error);
+        }
+    }
+    Ok(())
 }
 
 fn decode(ChunkedSeries { labels, chunks }: ChunkedSeries) -> anyhow::Result<Series> {

@@ -4,7 +4,6 @@ use std::{collections::VecDeque, sync::Arc, time::Duration};
 use anyhow::{Context as _, anyhow, bail};
 use bytes::Bytes;
 use http::StatusCode;
-use indicatif::HumanCount;
 use merge::gaps::end_marker;
 use model::{Sample, Series, TimeRange, Timestamp};
 use querier::answers::{Cluster, Import};
@@ -21,7 +20,10 @@ use super::{
     balance::{Balance, Reason},
     date, wait,
 };
-use crate::api::{self, Api};
+use crate::{
+    api::{self, Api},
+    progress::samples,
+};
 
 /// A request ends at this size before compression, or at this many series or samples.
 const MAX_BYTES: usize = 8 << 20;
@@ -168,15 +170,15 @@ impl<'p> Upload<'p> {
             return vec!["The source has no selected samples.".to_owned()];
         }
         if let n @ 1.. = self.balance.n_unexplained() {
-            let error = anyhow!("the server has not accounted for {} samples", HumanCount(n));
+            let error = anyhow!("the server has not accounted for {}", samples(n));
             self.progress.damage("the balance", &error);
         }
         let times = self
             .range
             .map(|range| format!(" from {} to {}", date(range.start()), date(range.end())));
         let mut lines = vec![format!(
-            "Imported {} samples{} in {:.1} s.",
-            HumanCount(self.balance.n_stored),
+            "Imported {}{} in {:.1} s.",
+            samples(self.balance.n_stored),
             times.unwrap_or_default(),
             self.begun.elapsed().as_secs_f64()
         )];
