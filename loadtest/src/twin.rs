@@ -6,6 +6,7 @@
 //! ```
 //!
 //! `docs/reference/differences.md` lists the intended differences. Prometheus is spared the events behind them, so that it shows an undisturbed course.
+mod api;
 mod backtest;
 mod exporters;
 mod installation;
@@ -69,6 +70,9 @@ pub struct Args {
     /// Test remote write: compare what each system has stored with what its receiver has. A seed takes about a minute.
     #[arg(long, conflicts_with = "steps")]
     pub sending: bool,
+    /// Test the HTTP API: each seed is one request, whose answers must have the same status, content type and shape.
+    #[arg(long, conflicts_with_all = ["steps", "sending"])]
+    pub http: bool,
 }
 
 /// How Pleiades runs.
@@ -114,6 +118,9 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
     };
     if args.sending {
         return Ok(sending::run(&args, binaries).await);
+    }
+    if args.http {
+        return api::run(&args, binaries).await;
     }
     let jobs = args.jobs.max(1);
     // After an error, the trials that run may end, so that they stop their processes.

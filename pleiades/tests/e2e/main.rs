@@ -21,6 +21,7 @@ mod import;
 mod interchange;
 mod killed;
 mod kube_prometheus;
+mod mixin;
 mod neighbors;
 mod pushdown;
 mod quick_start;
