@@ -9,7 +9,7 @@ use tokio::process::Command;
 use super::{
     DAY, Site,
     history::{assert_same_answers, import},
-    status, until_dropped, warning,
+    status, until_dropped,
 };
 use crate::support::{binary, output};
 
@@ -161,10 +161,13 @@ async fn a_cluster_keeps_its_history_in_s3_and_names_what_is_wrong() {
         .answer(&site.graph("level", 0, 10 * DAY, 3600))
         .await
         .unwrap();
-    assert!(
-        warning(&answer).contains("the archive cannot be read"),
-        "{answer}"
-    );
+    // The archive is read in pieces of 16 days, each with its own warning. The date decides whether these ten days lie in one or two.
+    let warnings = answer["warnings"].as_array().unwrap();
+    assert!(matches!(warnings.len(), 1 | 2), "{warnings:?}");
+    for warning in warnings {
+        let text = warning.as_str().unwrap();
+        assert!(text.contains("the archive cannot be read"), "{text}");
+    }
     let recent = site.graph("sum(level)", DAY / 2, DAY, 600);
     assert_eq!(
         api.answer(&recent).await.unwrap(),
