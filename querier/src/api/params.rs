@@ -142,8 +142,8 @@ impl Params {
     pub(crate) fn range(&self) -> Result<TimeRange, ApiError> {
         let start = self.time_or("start", Timestamp::MIN)?;
         let end = self.time_or("end", Timestamp::MAX)?;
-        // Prometheus returns nothing for a range that ends before it starts; a single instant has the same result.
-        Ok(TimeRange::new(start, end).unwrap_or(TimeRange::at(start)))
+        // Prometheus returns nothing for a range that ends before it starts. The first instant of all has no samples, either.
+        Ok(TimeRange::new(start, end).unwrap_or(TimeRange::at(Timestamp::MIN)))
     }
 
     /// Parses the selectors of `match[]`; `invalid` makes the error of an invalid one from the reason.

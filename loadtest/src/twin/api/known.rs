@@ -58,8 +58,8 @@ const KNOWN: &[(&str, Test)] = &[
     ("`status/self_metrics`", |case| {
         case.is_at("/self_metrics")
             && case.lacks_only(|part| {
-                // A quantile without observations is the string "NaN".
-                part.ends_with("quantile[].value string")
+                // Only a ruler has a summary.
+                part.contains(".summary")
                     || part.contains("createdTimestamp")
                     || part.contains(".histogram.")
             })
