@@ -49,7 +49,7 @@ pub(crate) struct Metrics {
     evaluations: GroupCounter,
     evaluation_failures: GroupCounter,
     iteration_seconds: Histogram,
-    /// The registry cannot expose it.
+    /// Exposed by `Exposed::add_summary`, since the registry has no summaries.
     pub(crate) evaluation_seconds: Arc<Summary>,
     templates: Counter,
     template_failures: Counter,

@@ -159,11 +159,11 @@ impl Column {
         self.starts.remove(i);
     }
 
-    /// Returns true if the column has no sample but deleted ones.
+    /// Returns true if all samples of the column are deleted.
     pub(crate) fn is_deleted(&self) -> bool {
         let values = &self.values;
         let are_deleted = |numbers: &[f64]| numbers.iter().copied().all(model::is_deleted_nan);
-        // The first two conditions spare nearly all columns their decoding.
+        // The first two checks rule out nearly all columns without decoding them.
         are_deleted(values.tail()) && !values.are_finite() && are_deleted(&values.to_numbers())
     }
 

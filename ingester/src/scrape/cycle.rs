@@ -144,7 +144,7 @@ impl Cycle {
 
     /// Returns the metadata up to the first syntax error of a rejected `page`, if the target has none yet.
     fn provisional_metadata(&mut self, page: &Page) -> Option<Vec<MetricMetadata>> {
-        /// A larger page may have been rejected for its memory, which its metadata must not take then.
+        /// Larger pages are skipped, since they may have been rejected for lack of memory.
         const MAX_BYTES: usize = 1 << 20;
         if self.page_len > 0 || self.has_provisional_metadata || page.bytes.len() > MAX_BYTES {
             return None;

@@ -68,7 +68,7 @@ pub(super) async fn run(args: &Args, binaries: &Binaries) -> anyhow::Result<bool
 
 struct Trial<'b> {
     binaries: &'b Binaries,
-    /// The target, and the Alertmanager.
+    /// The server that both systems use as their scrape target and as their Alertmanager.
     mock: SocketAddr,
     known: Tally,
     unknown: Tally,

@@ -131,7 +131,7 @@ impl Server {
             .with_context(|| format!("cannot get {}", fetch::without_password(&request.url)))
     }
 
-    /// Returns a time that the head has reached, if the server tells it.
+    /// Returns `maxTime` of the server's head, as `status/tsdb` reported it at the first call.
     async fn head_time(&self) -> Option<Timestamp> {
         let ask = async || {
             let stats = self.api.get("status/tsdb?limit=1").await.ok()?;
@@ -188,7 +188,7 @@ impl Server {
         Ok(all)
     }
 
-    /// Returns one of the selected series in `range`. Prometheus 2.42 ignores the limit and sends all, so the caller should expect none.
+    /// Returns one matching series in `range`. Call it only for ranges that are probably empty: Prometheus 2.42 ignores `limit` and sends every series.
     async fn any_series(
         &self,
         matchers: &[Matcher],
@@ -208,7 +208,7 @@ impl Server {
         }
     }
 
-    /// Returns a selected series of which a query finds samples in `range`, for a caller that has read none.
+    /// Checks an empty remote read against PromQL: returns a matching series if a query finds its samples in `range`.
     pub(super) async fn find_unread(
         &self,
         matchers: &[Matcher],

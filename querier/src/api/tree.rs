@@ -110,7 +110,7 @@ fn write_time(fields: &mut Fields<'_>, time: &TimeModifiers) {
     write_if(fields.key("startOrEnd"), edge, Json::string);
 }
 
-/// Writes the milliseconds as `name`, and any expression beside them. That has no value before the evaluation, and counts as 0.
+/// Writes the fields `name`, in milliseconds, and `nameExpr`. A duration expression has no value yet, so its milliseconds are 0.
 fn write_duration(fields: &mut Fields<'_>, name: &str, duration: &Duration) {
     let (millis, expr) = match duration {
         Duration::Fixed(millis) => (millis.as_millis(), None),

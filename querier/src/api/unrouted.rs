@@ -29,7 +29,7 @@ pub(super) async fn wrong_method(method: Method) -> Response {
     }
 }
 
-/// Redirects to the route that the path names but for a slash at its end, if there is one.
+/// Redirects a known path with a trailing slash to its route. Any other path gets status 404.
 pub(super) async fn wrong_path(method: Method, OriginalUri(uri): OriginalUri) -> Response {
     let meant = uri
         .path()

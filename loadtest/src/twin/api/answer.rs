@@ -79,7 +79,7 @@ impl Answer {
 
     /// Describes how `ours` differs from this answer of Prometheus.
     pub(super) fn difference(&self, ours: &Self, is_old: bool) -> Option<String> {
-        // The Go of Prometheus 2.42 redirects from unclean paths with a status that makes a GET of a POST.
+        // Prometheus 2.42 redirects paths such as `//api` with status 301, and 3.12 with 307.
         if self.status != ours.status && !(is_old && (self.status, ours.status) == (301, 307)) {
             return Some(format!(
                 "status {} in place of {}",

@@ -99,7 +99,7 @@ pub(super) async fn measure(
     Ok(costs)
 }
 
-/// Loads the screen at each of the times that `refreshes` name, the earliest first, and returns the medians of each system that never failed.
+/// Loads the screen once for each of `refreshes`, oldest first. Returns each system's median times, or `None` if one of its loads failed.
 ///
 /// The systems take turns after each load, because the speed of a virtual machine drifts within minutes.
 async fn in_turns(

@@ -1,6 +1,6 @@
 //! Finds the series that need their column in a block although all its samples are deleted.
 //!
-//! These are the series with a sample shortly before the block. Without the column, their absence would look like their end.
+//! These are the series with a sample shortly before the block. Without its column, such a series would become stale at the first row.
 use foldhash::HashSet;
 use model::{
     INSTANCE_LABEL, Labels, METRIC_NAME, Matcher, Millis, TimeRange, Timestamp, is_deleted_nan,
