@@ -10,7 +10,8 @@ use std::{borrow::Cow, ops::Range, sync::Arc};
 
 use column::Values;
 use model::{
-    Histogram, Labels, Presence, RowHeader, SeriesSlice, SparseColumn, TimeRange, Timestamp,
+    GroupKey, Histogram, Labels, Presence, RowHeader, SeriesSlice, SparseColumn, TimeRange,
+    Timestamp,
 };
 
 use crate::row::{DictionaryId, OWN_TIME, Ordinal};
@@ -301,19 +302,23 @@ fn merge_rows(tables: &[Table]) -> MergedRows {
     MergedRows { rows, mappings }
 }
 
-/// Merges tables of one dictionary into one.
-pub(crate) fn concat(tables: Vec<Table>) -> Table {
-    let Some(dictionary) = tables.first().map(|t| t.dictionary) else {
+/// Merges tables of one dictionary of `group` into one.
+pub(crate) fn concat(group: GroupKey, mut tables: Vec<Table>) -> Table {
+    let (merged, in_order): (_, fn(Column) -> Column) = if group.is_pushed() {
+        (union::merge_rows(&mut tables), union::first_of_each_row)
+    } else {
+        (merge_rows(&tables), sort_rows)
+    };
+    let Some(first) = tables.first() else {
         return Table::default();
     };
-    let MergedRows { rows, mappings } = merge_rows(&tables);
     Table {
-        dictionary,
-        position: 0,
+        dictionary: first.dictionary,
+        position: first.position,
         is_sealed: false,
-        rows,
-        columns: concat_columns(tables, &mappings)
-            .map(sort_rows)
+        rows: merged.rows,
+        columns: concat_columns(tables, &merged.mappings)
+            .map(in_order)
             .filter(|column| !column.rows.is_empty())
             .collect(),
     }

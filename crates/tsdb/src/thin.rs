@@ -325,17 +325,12 @@ fn add(kept: &mut Vec<u32>, more: Vec<u32>) {
     }
 }
 
-/// Returns a table of thinned `columns` and the rows that they need. For a scraped group, these include the rows that end a series.
-pub(crate) fn table(group: GroupKey, rows: &PackedRows, mut columns: Vec<Column>) -> Table {
+/// Returns the rows that thinned `columns` of a scraped group need: their own, and those that end a series.
+fn scraped_rows(rows: &PackedRows, columns: &[Column]) -> Vec<u32> {
     let mut needed = Vec::new();
-    let is_alike =
-        |a: &Column, b: &Column| a.rows == b.rows && (group.is_pushed() || a.gaps().eq(b.gaps()));
-    for alike in columns.chunk_by(is_alike) {
-        if group.is_pushed() {
-            add(&mut needed, alike[0].rows.to_list().into_owned());
-            continue;
-        }
-        let (column, mut own) = (&alike[0], Vec::with_capacity(alike[0].rows.len() + 1));
+    for alike in columns.chunk_by(|a, b| a.rows == b.rows && a.gaps().eq(b.gaps())) {
+        let column = &alike[0];
+        let mut own = Vec::with_capacity(column.rows.len() + 1);
         let mut gaps = column.gaps().peekable();
         for (i, row) in (0..).zip(&column.rows) {
             own.extend((own.last() != Some(&row)).then_some(row));
@@ -345,10 +340,21 @@ pub(crate) fn table(group: GroupKey, rows: &PackedRows, mut columns: Vec<Column>
         }
         add(&mut needed, own);
     }
-    if !group.is_pushed() {
-        // An end that is overtaken passes its role on to the next row.
-        let ends = rows.ends().flat_map(|row| [row as u32, row as u32 + 1]);
-        add(&mut needed, ends.chain([0]).collect());
+    // An end that is overtaken passes its role on to the next row.
+    let ends = rows.ends().flat_map(|row| [row as u32, row as u32 + 1]);
+    add(&mut needed, ends.chain([0]).collect());
+    needed
+}
+
+/// Returns a table of thinned `columns` and the rows that they need.
+pub(crate) fn table(group: GroupKey, rows: &PackedRows, mut columns: Vec<Column>) -> Table {
+    let mut needed = Vec::new();
+    if group.is_pushed() {
+        for alike in columns.chunk_by(|a, b| a.rows == b.rows) {
+            add(&mut needed, alike[0].rows.to_list().into_owned());
+        }
+    } else {
+        needed = scraped_rows(rows, &columns);
     }
     needed.retain(|row| (*row as usize) < rows.len());
     columns.iter_mut().for_each(|c| renumber(c, &needed));

@@ -1,5 +1,5 @@
 //! Encodes blocks.
-use model::{GroupKey, RowHeader, TimeRange, Timestamp};
+use model::{GroupKey, Labels, RowHeader, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
 
 use super::{
@@ -10,6 +10,7 @@ use super::{
 };
 use crate::{
     codec::{extras, floats, presence, put_bytes, put_uvarint, put_varint, seal, times},
+    pushed::digest,
     row::OWN_TIME,
     table::Column,
 };
@@ -40,6 +41,7 @@ pub(crate) struct BlockBuilder {
 /// What is collected for a sealed block.
 #[derive(Debug)]
 struct Sealing {
+    group: GroupKey,
     head: SealedHead,
     lifetimes: Vec<(i64, i64)>,
     summarizer: Option<Summarizer>,
@@ -99,6 +101,7 @@ impl BlockBuilder {
     ) -> Self {
         let packed = PackedRows::pack(&rows);
         let sealing = Sealing {
+            group,
             summarizer: Summarizer::new(group, &packed),
             head: SealedHead::new(packed, n_columns, n_timelines),
             lifetimes: Vec::new(),
@@ -126,9 +129,12 @@ impl BlockBuilder {
         &self.deleted
     }
 
-    /// Adds the hash of some samples to the digest of a sealed block.
-    pub(crate) fn add_to_digest(&mut self, hash: u64) {
-        if let Some(Sealing { head, .. }) = &mut self.sealing {
+    /// Adds the samples of a series to the digest of a sealed block. Only pushed groups have one, since scraped ones compare their rows.
+    pub(crate) fn add_to_digest(&mut self, labels: &Labels, column: &Column) {
+        if let Some(Sealing { head, group, .. }) = &mut self.sealing
+            && group.is_pushed()
+        {
+            let hash = digest::of_column(labels, &self.rows, column);
             head.digest = head.digest.wrapping_add(hash);
         }
     }

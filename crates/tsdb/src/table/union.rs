@@ -5,7 +5,7 @@ use model::{
 
 use super::{
     Column, MergedRows, Table,
-    gather::{RowMapping, concat_columns, gather},
+    gather::{RowMapping, gather},
     sort_rows,
 };
 use crate::{
@@ -17,7 +17,7 @@ use crate::{
 ///
 /// Removes deleted samples: unlike in a scraped group, absence from a row has no meaning that they would have to
 /// preserve.
-fn merge_rows(tables: &mut [Table]) -> MergedRows {
+pub(super) fn merge_rows(tables: &mut [Table]) -> MergedRows {
     let columns = tables.iter_mut().flat_map(|table| &mut table.columns);
     columns.for_each(remove_deleted);
     let first_slot = |table: &Table| table.rows.first().map(|row| row.slot);
@@ -63,7 +63,7 @@ fn remove_deleted(column: &mut Column) {
 }
 
 /// Sorts the samples of `column` by row and keeps the first of each row.
-fn first_of_each_row(column: Column) -> Column {
+pub(super) fn first_of_each_row(column: Column) -> Column {
     let column = sort_rows(column);
     if column.rows.is_ascending() {
         return column;
@@ -76,24 +76,6 @@ fn first_of_each_row(column: Column) -> Column {
         }
     }
     first
-}
-
-/// Merges tables of one dictionary into one.
-pub(crate) fn concat(mut tables: Vec<Table>) -> Table {
-    let MergedRows { rows, mappings } = merge_rows(&mut tables);
-    let Some(first) = tables.first() else {
-        return Table::default();
-    };
-    let (dictionary, position) = (first.dictionary, first.position);
-    Table {
-        dictionary,
-        position,
-        is_sealed: false,
-        rows,
-        columns: (concat_columns(tables, &mappings).map(first_of_each_row))
-            .filter(|column| !column.rows.is_empty())
-            .collect(),
-    }
 }
 
 /// Merges the tables of a pushed group into its series in `range` and the rows that have a sample of any of them.
@@ -201,7 +183,8 @@ mod tests {
             &[(0, &[(0, 1.0), (1, 2.0)]), (1, &[(1, 3.0)])],
         );
         let first = table(1, 1, &[10, 20], &[(0, &[(0, 4.0), (1, 5.0)])]);
-        let whole = concat(vec![later.clone(), first.clone()]);
+        let group = GroupKey::for_pushed(&Labels::default());
+        let whole = crate::table::concat(group, vec![later.clone(), first.clone()]);
         let times: Vec<i64> = whole.rows.iter().map(|r| r.slot.as_millis()).collect();
         assert_eq!(times, [5, 10, 20]);
         assert_eq!(whole.rows[1].stamp.epoch, 1);

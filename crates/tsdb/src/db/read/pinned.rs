@@ -129,20 +129,19 @@ impl PinnedSelection {
             Some(GroupContent::Rows(Vec::new()))
         } else if let Some(digest) = running.flatten() {
             (digest != 0).then_some(GroupContent::RunningDigest(digest))
-        } else if key.is_pushed()
-            && options.with_running_digests
+        } else if !key.is_pushed() {
+            let runs = self.intact(key, |reader| self.row_runs(key, reader))?;
+            (!runs.is_empty()).then_some(GroupContent::Rows(runs))
+        } else if options.with_running_digests
             && let Some(digest) =
                 self.intact(key, |reader| self.stored_digest(key, &group.series, reader))?
         {
             (digest != 0).then_some(GroupContent::RunningDigest(digest))
-        } else if key.is_pushed() {
+        } else {
             let slice = self
                 .read(key)?
                 .map(|slice| group.slice.get_or_init(|| slice.into_owned()));
             slice.map(|slice| GroupContent::Digest(digest::of_slice(slice)))
-        } else {
-            let runs = self.intact(key, |reader| self.row_runs(key, reader))?;
-            (!runs.is_empty()).then_some(GroupContent::Rows(runs))
         };
         let Some(content) = content else {
             return Ok(None);

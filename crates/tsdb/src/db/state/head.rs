@@ -113,11 +113,9 @@ impl Head {
 
     /// Calls `visit` with each dictionary of a group that is in memory.
     pub(crate) fn for_each_dictionary(&self, key: GroupKey, mut visit: impl FnMut(&Dictionary)) {
-        if key.is_pushed() {
-            if let Some(group) = self.pushed_group(key) {
-                let group = group.lock();
-                group.pages.iter().for_each(|page| visit(&page.dictionary));
-            }
+        if let Some(group) = self.pushed_group(key) {
+            let group = group.lock();
+            group.pages.iter().for_each(|page| visit(&page.dictionary));
         } else if let Some(group) = self.group(key) {
             group.lock().dictionaries.iter().for_each(visit);
         }
@@ -133,6 +131,7 @@ impl Head {
     ///
     /// The current dictionary is removed only together with all others.
     pub(crate) fn release_compacted(&self, key: GroupKey, period: i64) {
+        self.release_compacted_pages(key, period);
         self.remove_dictionaries(key, |group| {
             let is_in_head = |id| group.rows.iter().any(|row| row.values.dictionary() == id);
             let has_segments = |last_period: Option<i64>| last_period.is_some_and(|p| p > period);
@@ -150,7 +149,7 @@ impl Head {
 
     /// Removes the pages of a group from memory that have data only in blocks, now that `period` is compacted, and the
     /// group if none is left.
-    pub(crate) fn release_compacted_pushed(&self, key: GroupKey, period: i64) {
+    fn release_compacted_pages(&self, key: GroupKey, period: i64) {
         let mut groups = self.pushed_groups.write();
         let Some(group) = groups.get(&key).cloned() else {
             return;

@@ -238,9 +238,7 @@ fn publish(
         db.head
             .add_to_catalog(incoming.labels.iter().flat_map(Labels::iter));
         labels_by_group.insert(group, &incoming.labels);
-        if group.is_pushed() {
-            db.head.invalidate_digest(group, volume.range().end());
-        }
+        db.head.invalidate_digest(group, volume.range().end());
     }
     let _turn = db.turns.for_group(series.largest());
     let mut labels = |group, _, ordinals: &RoaringBitmap| {

@@ -16,7 +16,6 @@ use crate::{
     },
     error::TsdbError,
     pack::{Directory, Packer, Scope},
-    pushed::digest,
     table::Column,
 };
 
@@ -123,9 +122,7 @@ fn pack_block(
             series.clear();
             columns.clear();
         }
-        if group.is_pushed() {
-            builder.add_to_digest(digest::of_column(labels, &rows, &column));
-        }
+        builder.add_to_digest(labels, &column);
         series.push(labels.clone());
         columns.push(column);
         Ok(())

@@ -180,7 +180,7 @@ impl Tsdb {
         };
         for slice in slices {
             let received = find_new(slice)?;
-            if let Some(last) = received.new.last().filter(|_| received.group.is_pushed()) {
+            if let Some(last) = received.new.last() {
                 self.head
                     .invalidate_digest(received.group, received.rows[*last].slot);
             }
@@ -222,7 +222,7 @@ impl Tsdb {
         tombstones.delete_received(group, &rows, &mut columns, deletion);
         let slots = rows.iter().map(|row| TimeRange::at(row.slot));
         let slots = slots.reduce(TimeRange::union);
-        let mut is_new = vec![!group.is_pushed(); rows.len()];
+        let mut is_new = vec![false; rows.len()];
         if let Some(slots) = slots.filter(|_| group.is_pushed()) {
             self.remove_stored_samples(group, slots, &rows, &mut columns)?;
             for row in columns.iter().flat_map(|(_, column)| &column.rows) {

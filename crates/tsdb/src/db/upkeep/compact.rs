@@ -24,7 +24,7 @@ use crate::{
     keys::FamilyKind,
     pushed::MAX_RUNS,
     row::DictionaryId,
-    table::{self, Table, timelines},
+    table::{self, Column, Table, timelines},
     volume::IndexId,
 };
 
@@ -104,11 +104,7 @@ impl Tsdb {
         groups: BTreeSet<GroupKey>,
     ) -> Result<(), TsdbError> {
         for group in groups {
-            if group.is_pushed() {
-                self.head.release_compacted_pushed(group, period);
-            } else {
-                self.head.release_compacted(group, period);
-            }
+            self.head.release_compacted(group, period);
         }
         self.families.remove(&FamilyKind::Segments.family(period))
     }
@@ -160,7 +156,7 @@ impl Tsdb {
             };
             for part in split_into_blocks(segments, group.is_pushed()) {
                 let mut errors = Vec::new();
-                let merged = self.merge_segments(&part, &order, &deletions, &mut errors)?;
+                let merged = self.merge_segments(group, &part, &order, &deletions, &mut errors)?;
                 if !errors.is_empty() && !group.is_pushed() {
                     // Rows that lost some of their series would pass for whole ones. The segments stay as they are, so that a
                     // transfer can replace the damaged ones.
@@ -214,6 +210,7 @@ impl Tsdb {
     /// Merges segments of one dictionary into a block for each timeline, with columns in the given order.
     fn merge_segments(
         &self,
+        group: GroupKey,
         segments: &[StoredBlock],
         order: &[u32],
         deletions: &Deletions<'_>,
@@ -228,40 +225,36 @@ impl Tsdb {
                 let mut table = segment.table(columns);
                 deletions
                     .labels
-                    .hide_deleted(deletions.tombstones, segment.id.group, &mut table);
+                    .hide_deleted(deletions.tombstones, group, &mut table);
                 Ok(table)
             });
             tables.collect::<Result<Vec<Table>, TsdbError>>()
         };
-        let is_pushed = segments.iter().any(|segment| segment.id.group.is_pushed());
-        let concat = if is_pushed {
-            table::union::concat
-        } else {
-            table::concat
+        let rows = table::concat(group, read(&RoaringBitmap::new())?).rows;
+        let mut visit_columns = |visit: &mut dyn FnMut(Column)| {
+            for ordinals in order.chunks(COLUMNS_AT_ONCE) {
+                let wanted: RoaringBitmap = ordinals.iter().copied().collect();
+                let columns = table::concat(group, read(&wanted)?).columns;
+                let mut columns: BTreeMap<u32, _> =
+                    columns.into_iter().map(|c| (c.ordinal.0, c)).collect();
+                ordinals
+                    .iter()
+                    .filter_map(|o| columns.remove(o))
+                    .for_each(&mut *visit);
+            }
+            Ok::<_, TsdbError>(())
         };
-        let rows = concat(read(&RoaringBitmap::new())?).rows;
-        let mut builder = BlockBuilder::new(rows.clone(), Compression::Small);
+        if !group.is_pushed() {
+            let mut builder = BlockBuilder::new(rows, Compression::Small);
+            visit_columns(&mut |column| builder.push(column))?;
+            return Ok(vec![builder]);
+        }
         // The dictionary of a pushed group is a page, which has few enough columns to hold them all.
         let mut page = Table {
             rows,
             ..Table::default()
         };
-        for ordinals in order.chunks(COLUMNS_AT_ONCE) {
-            let wanted: RoaringBitmap = ordinals.iter().copied().collect();
-            let columns = concat(read(&wanted)?).columns;
-            let mut columns: BTreeMap<u32, _> =
-                columns.into_iter().map(|c| (c.ordinal.0, c)).collect();
-            for column in ordinals.iter().filter_map(|o| columns.remove(o)) {
-                if is_pushed {
-                    page.columns.push(column);
-                } else {
-                    builder.push(column);
-                }
-            }
-        }
-        if !is_pushed {
-            return Ok(vec![builder]);
-        }
+        visit_columns(&mut |column| page.columns.push(column))?;
         let timelines = timelines::split(page);
         let n_timelines = timelines.len();
         let build = |Table { rows, columns, .. }| {

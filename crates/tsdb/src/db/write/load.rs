@@ -64,7 +64,7 @@ fn load_groups(db: &Tsdb, families: &[String], range: GroupKeyRange) -> Result<(
     // All marks come before the rows, since they tell which rows to skip.
     for generation in &generations {
         for mark in db.flush_marks(&FamilyKind::Rows.family(*generation), range)? {
-            groups.add_mark(db, &mark);
+            groups.add_mark(db, &mark, None);
         }
     }
     for generation in generations {
@@ -98,13 +98,20 @@ struct LoadedGroups {
 }
 
 impl LoadedGroups {
-    fn add_mark(&mut self, db: &Tsdb, mark: &FlushMark) {
+    /// Adds a mark of the segments of `period`, or without one, of the log.
+    fn add_mark(&mut self, db: &Tsdb, mark: &FlushMark, period: Option<i64>) {
         if mark.group.is_pushed() {
             let group = self.pushed.entry(mark.group).or_default();
             group.add_mark(db, mark);
+            if let Some(period) = period {
+                group.add_period(mark.dictionary, period);
+            }
         } else {
             let group = self.scraped.entry(mark.group).or_default();
             group.add_mark(db, mark);
+            if period.is_some() {
+                group.dictionary(mark.dictionary).last_period = period;
+            }
         }
     }
 
@@ -118,14 +125,7 @@ impl LoadedGroups {
         let start = FamilyKind::Segments.start(period);
         self.days.insert(FamilyKind::Series.span_at(start));
         for mark in db.flush_marks(&FamilyKind::Segments.family(period), range)? {
-            self.add_mark(db, &mark);
-            if mark.group.is_pushed() {
-                let group = self.pushed.entry(mark.group).or_default();
-                group.add_period(mark.dictionary, period);
-            } else {
-                let group = self.scraped.entry(mark.group).or_default();
-                group.dictionary(mark.dictionary).last_period = Some(period);
-            }
+            self.add_mark(db, &mark, Some(period));
         }
         Ok(())
     }
@@ -204,10 +204,9 @@ impl LoadedGroups {
                 db.damage.report(&error);
                 continue;
             };
-            let dictionaries = if group.is_pushed() {
-                self.pushed.get_mut(&group).map(|g| &mut g.dictionaries)
-            } else {
-                self.scraped.get_mut(&group).map(|g| &mut g.dictionaries)
+            let dictionaries = match self.pushed.get_mut(&group) {
+                Some(group) => Some(&mut group.dictionaries),
+                None => self.scraped.get_mut(&group).map(|g| &mut g.dictionaries),
             };
             let Some(dictionary) = dictionaries.and_then(|d| d.get_mut(&id)) else {
                 continue;

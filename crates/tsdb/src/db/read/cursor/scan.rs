@@ -17,6 +17,7 @@ use crate::{
     },
     error::TsdbError,
     keys::{DATA, FamilyKind, Key},
+    table::RowRange,
 };
 
 /// The size of the heads that the list of a pushed group keeps. Those of many timelines may be larger than their samples.
@@ -151,12 +152,7 @@ impl<'r> Cursor<'r> {
             ordinals,
             ..
         } = block;
-        let is_near = if self.group.is_pushed() {
-            slots.overlaps(self.times())
-        } else {
-            slots.start() <= self.last_start()
-        };
-        is_near
+        slots.overlaps(RowRange::Times(self.times()).slots_of(self.group))
             && self.selection.is_none_or(|selection| {
                 selection.get(&id.dictionary).is_some_and(|wanted| {
                     ordinals.len() > MAX_SEARCHED_COLUMNS

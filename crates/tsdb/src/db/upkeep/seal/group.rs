@@ -16,7 +16,6 @@ use crate::{
     },
     dictionary,
     error::TsdbError,
-    pushed::digest,
     row::Ordinal,
     volume::{Volume, range_of_days},
 };
@@ -133,9 +132,7 @@ impl GroupSealer {
             BlockBuilder::sealed(group, rows.clone(), block.series.len(), n_timelines);
         load.visit_columns(sources, &rows, block.series, |labels, mut column| {
             output.n_samples += column.values.numbers_mut().len();
-            if group.is_pushed() {
-                builder.add_to_digest(digest::of_column(labels, &rows, &column));
-            }
+            builder.add_to_digest(labels, &column);
             let next = self.ordinals.len() as u32;
             column.ordinal = Ordinal(*self.ordinals.entry(labels.clone()).or_insert(next));
             builder.push(column);

@@ -186,7 +186,7 @@ impl<'d> Sources<'d> {
         series: &[usize],
     ) -> Result<Vec<RowHeader>, TsdbError> {
         if !self.group.is_pushed() {
-            return Ok(table::concat(self.tables(slots, &[])?).rows);
+            return Ok(table::concat(self.group, self.tables(slots, &[])?).rows);
         }
         let mut rows = vec![None; slots.len()];
         for source in self.needed(slots, &self.selection(series)) {
@@ -211,19 +211,19 @@ impl<'d> Sources<'d> {
     ) -> Result<Vec<Column>, TsdbError> {
         let slots: Vec<Timestamp> = rows.iter().map(|row| row.slot).collect();
         let tables = self.tables(&slots, series)?;
-        if !self.group.is_pushed() {
-            return Ok(table::concat(tables).columns);
-        }
-        let mut merged = table::union::concat(tables);
+        let mut merged = table::concat(self.group, tables);
         if merged.rows.len() < rows.len() {
             // The other series of the timeline have more rows.
-            merged = table::union::concat(vec![
-                merged,
-                Table {
-                    rows: rows.to_vec(),
-                    ..Table::default()
-                },
-            ]);
+            merged = table::concat(
+                self.group,
+                vec![
+                    merged,
+                    Table {
+                        rows: rows.to_vec(),
+                        ..Table::default()
+                    },
+                ],
+            );
         }
         Ok(merged.columns)
     }
