@@ -3,7 +3,8 @@
 //! ```text
 //! history ─> blocks or remote write ─> restart ─> settle     one system at a time
 //!         ─> the samples since then ─> scrapes and rules     all systems together
-//!         ─> comparison ─> dashboards                        without scrapes and rules
+//!         ─> dashboards                                      without scrapes and rules
+//!         ─> the same over imported history ─> comparison
 //! ```
 //!
 //! VictoriaMetrics has no ruler. It gets generated samples for the time in which the others scrape.
@@ -34,7 +35,10 @@ use self::{
 };
 use super::{report::table, trial::Trial};
 use crate::{
-    bench::{server::Server, system::Installation},
+    bench::{
+        server::Server,
+        system::{Installation, System},
+    },
     duration, now, print_line,
 };
 
@@ -125,10 +129,23 @@ pub(super) async fn run(
     let (costs, live_end) = live::measure(trial, &delivery, &systems, end, until).await?;
     print_line(&table(servers, &costs).to_string());
 
-    let past = dashboards::screens(trial, age, interval, end);
-    let comparison = Comparison::of(&systems, &past).await?;
     let current = dashboards::screens(trial, age, interval, live_end);
     let costs = dashboards::measure(&systems, &current, args.repeat).await?;
     print_line(&table(servers, &costs).to_string());
-    comparison.report()
+
+    let past = dashboards::screens(trial, age, interval, end);
+    let is_single = |server: &Server| matches!(server, Server::Single(installed) if installed.system == System::Pleiades);
+    if args.history == Route::Scraped
+        && let Some(single) = servers.iter().position(is_single)
+    {
+        let candidate = Candidate::new(&servers[single], age, work)?;
+        let pair = [
+            systems.remove(single),
+            loading.import_into(&candidate).await?,
+        ];
+        let costs = dashboards::measure(&pair, &past, args.repeat).await?;
+        print_line(&table(&["scraped history", "imported history"], &costs).to_string());
+        systems.extend(pair);
+    }
+    Comparison::of(&systems, &past).await?.report()
 }

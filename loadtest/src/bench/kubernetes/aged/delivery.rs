@@ -33,6 +33,7 @@ pub(super) enum Route {
     /// Remote write in the order of time, with ten minutes of each series in a request.
     Pushed,
     /// Blocks for Prometheus, and the rows of scrapes in the disks of Pleiades. The recorded series are imported.
+    /// A last table compares `pleiades all` with one that has imported everything.
     Scraped,
 }
 

@@ -5,6 +5,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use anyhow::Context as _;
 use model::{Millis, Timestamp};
 
 use super::{
@@ -149,6 +150,24 @@ impl<'l> Loading<'l> {
             costs.extend(rows.map(|(name, cost)| (format!("{protocol}: {name}"), cost)));
         }
         Ok(costs)
+    }
+
+    /// Imports the whole history into `candidate`, whatever the route, and leaves the system running and settled.
+    pub(super) async fn import_into(
+        &self,
+        candidate: &Candidate<'_>,
+    ) -> anyhow::Result<RunningSystem> {
+        print_line(&format!("{} imports the history …", candidate.server));
+        let (blocks, _) = self
+            .blocks
+            .as_ref()
+            .context("a pushed history has no blocks")?;
+        let mut system = candidate.start().await?;
+        system.receiver.name += " with imported history";
+        self.delivery.import(blocks, &system.receiver).await?;
+        system.receiver.wait_until_settled(self.settle).await?;
+        self.check(&system.receiver).await?;
+        Ok(system)
     }
 
     /// Gives a stopped Pleiades the rows with `slots`, if the history is scraped.
