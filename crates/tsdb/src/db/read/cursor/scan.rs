@@ -22,8 +22,6 @@ use crate::{
 
 /// The size of the heads that the list of a pushed group keeps. Those of many timelines may be larger than their samples.
 const MAX_KEPT_BYTES: usize = if cfg!(test) { 1 << 10 } else { 768 << 10 };
-/// Looking for selected series in a block with more columns takes longer than it saves.
-const MAX_SEARCHED_COLUMNS: usize = 256;
 
 pub(super) type Blocks<'r> = Box<dyn Iterator<Item = Result<StoredBlock, TsdbError>> + 'r>;
 
@@ -154,10 +152,9 @@ impl<'r> Cursor<'r> {
         } = block;
         slots.overlaps(RowRange::Times(self.times()).slots_of(self.group))
             && self.selection.is_none_or(|selection| {
-                selection.get(&id.dictionary).is_some_and(|wanted| {
-                    ordinals.len() > MAX_SEARCHED_COLUMNS
-                        || ordinals.iter().any(|ordinal| wanted.contains(*ordinal))
-                })
+                selection
+                    .get(&id.dictionary)
+                    .is_some_and(|wanted| ordinals.iter().any(|ordinal| wanted.contains(*ordinal)))
             })
             && self
                 .skipped
