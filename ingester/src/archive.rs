@@ -234,7 +234,8 @@ impl Archive {
 
     /// Records the outcome of an `activity` for the status, and logs when that changes.
     fn record(&self, activity: Activity, outcome: Result<(), impl ToString>) {
-        let (mut errors, url) = (self.errors.lock(), &self.settings.shown_url());
+        let mut errors = self.errors.lock();
+        let url = &self.settings.shown_url();
         match outcome.map_err(|error| error.to_string()) {
             Ok(()) if errors.remove(&activity).is_some() => {
                 info!(url, activity = activity.name(), "the archive works again")

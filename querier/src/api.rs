@@ -1,74 +1,31 @@
 //! Prometheus' HTTP API, as far as Grafana and other clients use it.
 //!
 //! Source: Prometheus, `web/api/v1/api.go`.
-mod admin;
-mod admission;
-mod archive;
-mod backfill;
-mod backtest;
-mod body;
-mod cardinality;
-mod cluster;
-mod cors;
-mod drop;
-mod error;
-mod exemplars;
-mod explanation;
-mod features;
-mod federate;
-mod form;
-mod import;
-mod labels;
-mod lifecycle;
-mod local_replay;
-mod members;
-mod metadata;
-mod notifications;
+mod alerting;
+mod common;
+mod costs;
 mod openapi;
-mod otlp;
-mod params;
-mod push;
-mod queries;
-mod query;
-mod relabelling;
-mod remote_read;
-mod replay;
-mod reply;
-mod result;
-mod retention;
+mod operation;
+mod reading;
 mod routes;
-mod routing;
-mod rule_check;
-mod rules;
-mod search;
-mod self_metrics;
-mod senders;
-mod status;
-mod storage;
-mod targets;
-mod trace;
-mod tree;
-mod tsdb;
-mod unrouted;
-mod usage;
-mod whoami;
-mod write;
+mod scraping;
+mod writing;
 
 use std::{ops::Deref, sync::Arc};
 
-use ::cluster::Discoverers;
 use axum::{Router, middleware, routing::get};
+use cluster::Discoverers;
 use model::Timestamp;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use error::ApiError;
-pub use local_replay::LocalReplay;
-pub(crate) use notifications::Notifications;
-pub(crate) use params::Params;
-pub(crate) use push::Receiver;
-pub(crate) use replay::Replays;
-pub(crate) use reply::{Answered, Reply};
+pub use alerting::local_replay::LocalReplay;
+pub(crate) use alerting::replay::Replays;
+pub(crate) use common::error::ApiError;
+pub(crate) use common::params::Params;
+pub(crate) use common::reply::{Answered, Reply};
+pub(crate) use operation::notifications::Notifications;
+pub(crate) use writing::push::Receiver;
 
 use crate::{
     Settings,
@@ -117,7 +74,8 @@ pub(crate) struct ApiState {
 
 /// Returns the routes of the API and of the web UI, with `probes`.
 pub(crate) fn router(api: Arc<Api>, probes: Router) -> Router {
-    let cors = middleware::from_fn_with_state(api.settings.cors_origin.clone(), cors::allow);
+    let cors =
+        middleware::from_fn_with_state(api.settings.cors_origin.clone(), common::cors::allow);
     let (mut v1, mut others) = (Router::new(), Router::new());
     for route in routes::all() {
         match route.path.strip_prefix("/api/v1") {
@@ -127,24 +85,24 @@ pub(crate) fn router(api: Arc<Api>, probes: Router) -> Router {
     }
     // A browser asks with OPTIONS before it learns that a path is unknown.
     let v1 = v1
-        .fallback(unrouted::wrong_path)
-        .method_not_allowed_fallback(unrouted::wrong_method);
+        .fallback(common::unrouted::wrong_path)
+        .method_not_allowed_fallback(common::unrouted::wrong_method);
     let (v1, guard) = (v1.layer(cors), Arc::clone(&api));
     others
         .nest("/api/v1", v1.clone())
         // Mimir has the API there.
         .nest("/prometheus/api/v1", v1)
-        .route(otlp::GRPC_PATH, routes::otlp_grpc())
-        .route("/-/reload", get(lifecycle::wrong_method))
-        .route("/-/quit", get(lifecycle::wrong_method))
+        .route(writing::otlp::GRPC_PATH, routes::otlp_grpc())
+        .route("/-/reload", get(operation::lifecycle::wrong_method))
+        .route("/-/quit", get(operation::lifecycle::wrong_method))
         .route("/runbooks/{name}", get(crate::runbooks::runbook))
         .merge(crate::page::router())
-        .fallback(unrouted::wrong_path)
+        .fallback(common::unrouted::wrong_path)
         .with_state(api)
         .merge(probes)
-        .method_not_allowed_fallback(unrouted::wrong_method)
+        .method_not_allowed_fallback(common::unrouted::wrong_method)
         .layer(middleware::from_fn_with_state(
             guard,
-            admission::guard_others,
+            common::admission::guard_others,
         ))
 }

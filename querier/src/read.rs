@@ -229,7 +229,7 @@ impl Reader {
         packs: Option<&Packs>,
     ) -> Result<Response, ReadError> {
         request.strategy = request.strategy.max(self.settings.strategy);
-        // Any stored series may continue a foreign one.
+        // A series from `remote_read` may have the labels of a stored one, so the ingesters must not aggregate.
         request.aggregation.take_if(|_| !request.foreign.is_empty());
         let mut fallbacks = Vec::new();
         let mut shortcuts = Shortcuts {

@@ -6,7 +6,7 @@ use std::{
 
 use model::{Labels, Millis, Steps, TimeRange, histogram::SpansError};
 use promql::{
-    PartCost, Plan, QueryOptions, SampleCounts,
+    Plan, QueryOptions, SampleCounts, SubexpressionCost,
     annotations::{Annotation, Note, Severity},
     partial::{HistogramSum, Partial, PartialSeries, VERSION},
 };
@@ -91,7 +91,7 @@ pub fn messages(
         start: span.as_ref().map(|span| span.start as u32),
         end: span.map_or(0, |span| span.end as u32),
     };
-    let cost = |cost: PartCost| v1::partial::Cost {
+    let cost = |cost: SubexpressionCost| v1::partial::Cost {
         n_series: cost.n_series,
         n_samples: cost.n_samples,
         nanos: cost.time.as_nanos() as u64,
@@ -179,7 +179,7 @@ pub fn from_message(message: v1::Partial) -> Result<(usize, Partial), Box<dyn st
         },
         span: start.map(|start| start as usize..end as usize),
     };
-    let cost = |cost: v1::partial::Cost| PartCost {
+    let cost = |cost: v1::partial::Cost| SubexpressionCost {
         n_series: cost.n_series,
         n_samples: cost.n_samples,
         time: Duration::from_nanos(cost.nanos),

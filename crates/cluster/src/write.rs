@@ -34,6 +34,7 @@ use tonic::Code;
 pub use self::known::KnownSeries;
 use self::{
     messages::Messages,
+    refused::Remainder,
     routes::{Plan, Route, Routes},
     send::{Delivery, send},
 };
@@ -208,51 +209,35 @@ async fn write_by(
         on_stored,
         deadline: Instant::now() + PUSH_ATTEMPT,
     };
-    let (mut verdicts, mut outcome) = (Vec::new(), WriteOutcome::default());
+    let mut outcome = WriteOutcome::default();
+    let mut rest = Remainder::of(push);
     while push.kind == WriteKind::Checked
-        && let mut routes = writer.plan.ask_arbiters()?
+        && let routes = writer.plan.ask_arbiters()?
         && !routes.is_empty()
     {
         // A replica that declines still refuses what conflicts with its samples.
-        let rest =
-            (outcome.n_refused > 0).then(|| refused::without(push, &verdicts, &mut routes).0);
-        for verdict in writer
-            .deliver(rest.as_ref().unwrap_or(push), routes)
-            .await?
-        {
+        for verdict in writer.deliver(&rest.push, rest.narrow(routes)).await? {
             outcome.add(&verdict);
-            verdicts.push(verdict);
+            rest.remove(&verdict);
         }
-        let mut routes = writer.plan.ask_witnesses();
-        if routes.is_empty() {
-            continue;
-        }
-        let (rest, n_before) = refused::without(push, &verdicts, &mut routes);
-        for verdict in writer.consult(&rest, &routes).await {
+        let routes = rest.narrow(writer.plan.ask_witnesses());
+        for verdict in writer.consult(&rest.push, &routes).await {
             outcome.explain(&verdict);
-            verdicts.push(verdict);
+            // Several witnesses may have refused the same sample.
+            outcome.n_refused += rest.remove(&verdict);
         }
-        // Several witnesses may have refused the same sample.
-        outcome.n_refused += refused::without(push, &verdicts, &mut routes).1 - n_before;
     }
-    let mut routes = writer.plan.to_others(match push.kind {
-        WriteKind::Checked => WriteKind::Accepted,
+    // An ingester of an earlier release does not name what it has refused. Each replica then decides for itself.
+    let is_decided = rest.n_removed >= outcome.n_refused;
+    let routes = writer.plan.to_others(match push.kind {
+        WriteKind::Checked if is_decided => WriteKind::Accepted,
         WriteKind::AnyOrder => WriteKind::AnyOrderDeclinable,
         kind => kind,
     });
     if routes.is_empty() {
         return Ok(outcome);
     }
-    let accepted = (outcome.n_refused > 0).then(|| refused::without(push, &verdicts, &mut routes));
-    // An ingester of an earlier release does not name what it has refused. Each replica then decides for itself.
-    let is_decided =
-        (accepted.as_ref()).is_none_or(|(_, n_removed)| *n_removed >= outcome.n_refused);
-    if !is_decided {
-        routes = writer.plan.to_others(WriteKind::Checked);
-        refused::without(push, &verdicts, &mut routes);
-    }
-    let push = accepted.as_ref().map_or(push, |(accepted, _)| accepted);
-    let mut answers = writer.deliver(push, routes).await?;
+    let mut answers = writer.deliver(&rest.push, rest.narrow(routes)).await?;
     if push.kind == WriteKind::AnyOrder {
         let routes = writer.plan.to_decliners();
         answers.extend(writer.deliver(push, routes).await?);

@@ -13,7 +13,7 @@ use std::{borrow::Cow, sync::Arc};
 use model::{Histogram, Labels, MetricType, Timestamp, quote::quote};
 
 use self::{
-    message::{ExemplarMessage, Family, HistogramMessage, Metric, Number, Summary},
+    message::{ExemplarMessage, HistogramMessage, Metric, MetricFamily, Number, Summary},
     wire::WireError,
 };
 use crate::{
@@ -84,7 +84,7 @@ impl<'p, E: From<SyntaxError>, V: FnMut(Item<'_>) -> Result<(), E>> PageReader<'
     }
 
     fn family(&mut self, message: &'p [u8]) -> Result<(), E> {
-        let family = self.located(Family::read(message))?;
+        let family = self.located(MetricFamily::read(message))?;
         if family.metrics().next().is_none() {
             return Ok(());
         }

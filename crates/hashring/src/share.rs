@@ -23,7 +23,7 @@ pub(crate) fn shares(topology: &Topology) -> Vec<usize> {
         N_SHARDS,
         &zones
             .values()
-            .map(|members| Part {
+            .map(|members| Portion {
                 weight: members.iter().map(|(_, m)| u64::from(m.weight.get())).sum(),
                 limit: limit(members.len().min(n_replicas.div_ceil(zones.len()))),
             })
@@ -31,9 +31,9 @@ pub(crate) fn shares(topology: &Topology) -> Vec<usize> {
     );
     let mut shares = vec![0; topology.members().len()];
     for (members, zone_share) in zones.values().zip(zone_shares) {
-        let parts: Vec<Part> = members
+        let parts: Vec<Portion> = members
             .iter()
-            .map(|(_, member)| Part {
+            .map(|(_, member)| Portion {
                 weight: u64::from(member.weight.get()),
                 limit: limit(1),
             })
@@ -45,14 +45,14 @@ pub(crate) fn shares(topology: &Topology) -> Vec<usize> {
     shares
 }
 
-struct Part {
+struct Portion {
     weight: u64,
     limit: usize,
 }
 
 /// Divides `total` by weight. The excess over the limit of a part goes to the others; if all parts are at their
 /// limits, the remainder is divided evenly.
-fn divide(total: usize, parts: &[Part]) -> Vec<usize> {
+fn divide(total: usize, parts: &[Portion]) -> Vec<usize> {
     let mut shares = vec![0; parts.len()];
     let mut open: Vec<usize> = (0..parts.len()).collect();
     let mut remaining = total;

@@ -16,8 +16,9 @@ use crate::{Merged, Slices, expand::Rows, n_omitted, n_samples};
 const SAMPLES_PER_READ: usize = 32;
 
 /// A group that was opened. Each call passes the same series to its argument, in one or more slices.
-pub type Parts<'g> = Box<dyn Fn(&mut SliceVisitor<'_>) -> Result<(), EvalError> + Send + Sync + 'g>;
-/// Receives the slices of [`Parts`].
+pub type GroupReader<'g> =
+    Box<dyn Fn(&mut SliceVisitor<'_>) -> Result<(), EvalError> + Send + Sync + 'g>;
+/// Receives the slices of [`GroupReader`].
 pub type SliceVisitor<'v> = dyn FnMut(&GroupSlice) -> Result<(), EvalError> + 'v;
 
 /// Returns all slices of a group in a selection, which may be thinned for some windows.
@@ -69,7 +70,7 @@ pub fn aggregate<'g, R>(
     clock: Option<&Clock<'_>>,
 ) -> Result<Aggregated, EvalError>
 where
-    R: Fn(usize, GroupKey) -> Result<Parts<'g>, EvalError> + Sync,
+    R: Fn(usize, GroupKey) -> Result<GroupReader<'g>, EvalError> + Sync,
 {
     let cuts = if groups.is_nested {
         let nested = plan.nested_cut_of(groups.selection);
@@ -163,10 +164,10 @@ impl GroupSize {
     }
 }
 
-type ReadResult<'g> = Result<Parts<'g>, EvalError>;
+type ReadResult<'g> = Result<GroupReader<'g>, EvalError>;
 
 enum OpenPart<'g> {
-    Group(Parts<'g>),
+    Group(GroupReader<'g>),
     Bundle(Merged),
 }
 

@@ -32,6 +32,7 @@ mod points;
 mod pushed;
 mod sample;
 mod shared;
+mod sharing;
 #[cfg(test)]
 mod tests;
 mod thinned;
@@ -46,10 +47,11 @@ use promql::{
     source::{SelectionSize, SeriesVisitor},
 };
 
-pub use aggregate::{Aggregated, Groups, Parts, ReadWhole, SliceVisitor, aggregate};
+pub use aggregate::{Aggregated, GroupReader, Groups, ReadWhole, SliceVisitor, aggregate};
 use expand::Rows;
 use sample::finish;
 use shared::SharedSeries;
+pub use sharing::Sharing;
 use thinned::is_thinned;
 pub use thinned::n_omitted;
 
@@ -247,12 +249,12 @@ pub struct Merged {
     groups: Vec<Vec<GroupSlice>>,
     range: TimeRange,
     shared: SharedSeries,
-    parts: Vec<Part>,
+    parts: Vec<MergeUnit>,
 }
 
 /// Series that are merged together.
 #[derive(Clone, Debug)]
-enum Part {
+enum MergeUnit {
     /// Some series of a group that arrived as a single slice.
     Series { group: usize, indexes: Range<usize> },
     /// All series of a group with several slices.
@@ -288,12 +290,12 @@ impl Merged {
                     let own = divide(slice.series.len()).filter(|indexes| {
                         !indexes.clone().all(|index| shared.contains(group, index))
                     });
-                    parts.extend(own.map(|indexes| Part::Series { group, indexes }));
+                    parts.extend(own.map(|indexes| MergeUnit::Series { group, indexes }));
                 }
-                _ => parts.push(Part::Group(group)),
+                _ => parts.push(MergeUnit::Group(group)),
             }
         }
-        parts.extend(divide(shared.len()).map(Part::Shared));
+        parts.extend(divide(shared.len()).map(MergeUnit::Shared));
         Self {
             groups,
             range,
@@ -315,9 +317,9 @@ impl Merged {
     /// Returns the approximate memory that [`Self::part`] allocates at once for part `part`, in bytes.
     pub fn part_bytes(&self, part: usize) -> usize {
         let replicas = match &self.parts[part] {
-            Part::Group(group) => &self.groups[*group..=*group],
-            Part::Shared(numbers) if numbers.start == 0 => &self.groups,
-            Part::Series { .. } | Part::Shared(_) => return 0,
+            MergeUnit::Group(group) => &self.groups[*group..=*group],
+            MergeUnit::Shared(numbers) if numbers.start == 0 => &self.groups,
+            MergeUnit::Series { .. } | MergeUnit::Shared(_) => return 0,
         };
         let series = replicas
             .iter()
@@ -329,7 +331,7 @@ impl Merged {
     /// Calls `each` with the series of part `part`. Parts are sorted by group key; series of several groups come last.
     pub fn part(&self, part: usize, each: &mut SeriesVisitor<'_>) -> Result<(), EvalError> {
         match &self.parts[part] {
-            Part::Series { group, indexes } => {
+            MergeUnit::Series { group, indexes } => {
                 let slice = &self.groups[*group][0];
                 let columns = indexes
                     .clone()
@@ -337,7 +339,7 @@ impl Merged {
                     .map(|index| &slice.series[index]);
                 Rows::of(slice, self.range).visit(columns, each)
             }
-            Part::Group(group) => {
+            MergeUnit::Group(group) => {
                 let shared = self.shared.labels_in(*group, &self.groups[*group]);
                 let mut series = group_series(&self.groups[*group], self.range, |labels| {
                     !shared.contains(labels)
@@ -345,7 +347,7 @@ impl Merged {
                 series.iter_mut().for_each(finish);
                 series.iter().try_for_each(each)
             }
-            Part::Shared(numbers) => {
+            MergeUnit::Shared(numbers) => {
                 self.shared
                     .visit(&self.groups, self.range, numbers.clone(), each)
             }

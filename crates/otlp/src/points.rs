@@ -16,7 +16,7 @@ use remote::{DecodeError, put_label};
 use crate::{
     Deltas,
     attributes::text,
-    translate::{Family, Translator},
+    translate::{MetricFamily, Translator},
 };
 
 /// Prometheus ignores the threshold of a data point.
@@ -27,7 +27,7 @@ const MAX_EXEMPLAR_CHARS: usize = 128;
 /// What the samples of one data point share.
 #[derive(Clone, Copy)]
 struct Point<'f> {
-    family: &'f Family,
+    family: &'f MetricFamily,
     at: Timestamp,
     /// The nanoseconds after `at`.
     nanos: u32,
@@ -42,7 +42,7 @@ fn time(nanos: u64) -> Timestamp {
 }
 
 impl<'a> Translator<'a, '_, '_> {
-    pub(crate) fn add_points(&mut self, family: &Family, data: &'a Data) -> Added {
+    pub(crate) fn add_points(&mut self, family: &MetricFamily, data: &'a Data) -> Added {
         // The types of data points have the same fields, but no trait for them.
         macro_rules! each {
             ($list:expr, $add:ident) => {
@@ -71,7 +71,7 @@ impl<'a> Translator<'a, '_, '_> {
 
     fn begin<'f>(
         &mut self,
-        family: &'f Family,
+        family: &'f MetricFamily,
         attributes: &'a [KeyValue],
         [start, at]: [u64; 2],
         flags: u32,

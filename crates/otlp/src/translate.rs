@@ -15,7 +15,7 @@ const TARGET_INFO: &str = "target_info";
 const MAX_INFO_SAMPLES: usize = 4096;
 
 /// What the series of one metric share.
-pub(crate) struct Family {
+pub(crate) struct MetricFamily {
     pub(crate) name: String,
     metadata: Metadata,
     /// `__type__` and `__unit__`, if they are wanted.
@@ -39,7 +39,8 @@ pub(crate) struct Translator<'a, 'b, 'r> {
 }
 
 /// The families by name, unit, type and temporality. Each resource repeats them.
-type Families = HashMap<(String, String, &'static str, Option<i32>), Result<Family, String>>;
+type MetricFamilies =
+    HashMap<(String, String, &'static str, Option<i32>), Result<MetricFamily, String>>;
 
 /// Passes the series of `request` to `sink`. A data point without a translation is counted, and does not affect the others.
 ///
@@ -53,7 +54,7 @@ pub fn translate(
 ) -> Result<Translated, DecodeError> {
     let mut result = Translated::default();
     let (mut families, mut infos) = (
-        Families::default(),
+        MetricFamilies::default(),
         BTreeMap::<_, BTreeSet<Timestamp>>::new(),
     );
     for resource in request.resources() {
@@ -119,7 +120,7 @@ impl<'a> Translator<'a, '_, '_> {
     fn add_resource(
         &mut self,
         resource: &'a ResourceMetrics,
-        families: &mut Families,
+        families: &mut MetricFamilies,
     ) -> Result<Option<(Vec<u8>, TimeRange)>, DecodeError> {
         let attributes = resource
             .resource
@@ -143,8 +144,8 @@ impl<'a> Translator<'a, '_, '_> {
                     kind.as_str(),
                     temporality,
                 ));
-                let family =
-                    family.or_insert_with(|| Family::of(metric, kind, temporality, self.settings));
+                let family = family
+                    .or_insert_with(|| MetricFamily::of(metric, kind, temporality, self.settings));
                 match of_resource
                     .as_ref()
                     .and(of_scope.as_ref())
@@ -199,7 +200,7 @@ fn describe(data: &Data) -> (MetricType, Option<i32>, usize) {
     }
 }
 
-impl Family {
+impl MetricFamily {
     fn of(
         metric: &Metric,
         kind: MetricType,

@@ -55,7 +55,7 @@ use range::NameRemoval;
 use select::SampleField;
 
 pub use aggregate::evaluate_cut;
-pub use profile::{Clock, PartCost};
+pub use profile::{Clock, SubexpressionCost};
 pub use sample_stats::SampleCounts;
 
 /// Success, or the error that ends the query.
@@ -82,7 +82,7 @@ pub struct Evaluation {
     /// The numbers of samples that the query read and held in memory.
     pub samples: SampleCounts,
     /// The cost of each of the plan's [parts](Plan::parts). Empty unless the evaluation has a clock.
-    pub costs: Vec<PartCost>,
+    pub costs: Vec<SubexpressionCost>,
 }
 
 /// Evaluates `plan` over `source`, which provides the series of the plan's selections in the same order.

@@ -28,13 +28,14 @@ pub(crate) use model::{number, quote};
 
 pub use error::{ErrorKind, EvalError, Side};
 pub use eval::{
-    Check, Clock, Evaluation, PartCost, SampleCounts, evaluate, evaluate_cut, evaluate_with,
+    Check, Clock, Evaluation, SampleCounts, SubexpressionCost, evaluate, evaluate_cut,
+    evaluate_with,
 };
 pub use lexer::token::Keyword;
 pub use parser::{
     MAX_HEIGHT, MAX_PATTERN_BYTES, Options, ParseError, ParseErrorKind, parse, parse_selector,
     parse_with, parses_quickly,
 };
-pub use plan::{Cut, Part, Plan, QueryOptions, ResultOrder, plan};
+pub use plan::{Cut, Plan, QueryOptions, ResultOrder, Subexpression, plan};
 pub use position::Position;
 pub use value::{QueryValue, VectorSample};

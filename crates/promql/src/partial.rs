@@ -13,7 +13,7 @@ use std::ops::Range;
 use model::{Histogram, Labels};
 use smallvec::SmallVec;
 
-use crate::{PartCost, SampleCounts, annotations::Annotation};
+use crate::{SampleCounts, SubexpressionCost, annotations::Annotation};
 
 /// Changes whenever another build would cut a plan elsewhere, or compute or read a [`Partial`] differently.
 pub const VERSION: u32 = 2;
@@ -28,7 +28,7 @@ pub struct Partial {
     /// The samples that were read.
     pub samples: SampleCounts,
     /// The cost of each part of the plan, if they were measured.
-    pub costs: Vec<PartCost>,
+    pub costs: Vec<SubexpressionCost>,
 }
 
 /// The states of floats. Those of most instant queries need no allocation.

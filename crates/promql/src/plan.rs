@@ -78,7 +78,7 @@ impl Default for QueryOptions {
 
 /// An instant vector inside a query.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Part {
+pub struct Subexpression {
     /// Its text.
     pub span: Span,
     /// The number of parts around it.
@@ -112,7 +112,7 @@ pub struct Plan {
     /// The size of the compiled regular expressions in bytes.
     pub n_pattern_bytes: usize,
     /// The parts whose costs can be measured, each before those inside it. Empty unless the options ask for them.
-    pub parts: Vec<Part>,
+    pub parts: Vec<Subexpression>,
     /// The operators that can be evaluated where their series are stored. Range functions, joins and nested aggregations come last, so that
     /// earlier releases give the others the same numbers.
     pub cuts: Vec<Cut>,

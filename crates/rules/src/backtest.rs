@@ -13,6 +13,8 @@ mod tally;
 mod threshold;
 mod warm_up;
 
+use std::ops::ControlFlow;
+
 use model::{METRIC_NAME, Matcher, Millis, TimeRange, Timestamp};
 
 use self::{courses::Courses, spans::Reader, warm_up::WarmUp};
@@ -109,9 +111,9 @@ pub fn run(
 ) -> Result<Backtest, ReplayError> {
     let mut needs = Needs::default();
     loop {
-        let outcome = attempt(history, member, others, environment, request, &mut needs);
-        if !std::mem::take(&mut needs.have_grown) {
-            return outcome;
+        if let Some(backtest) = attempt(history, member, others, environment, request, &mut needs)?
+        {
+            return Ok(backtest);
         }
     }
 }
@@ -154,6 +156,7 @@ impl Needs {
     }
 }
 
+/// Returns `None` if `needs` have grown, so that the backtest must start over.
 fn attempt(
     history: &dyn History,
     member: Member<'_>,
@@ -161,7 +164,7 @@ fn attempt(
     environment: &Environment<'_>,
     request: &Request,
     needs: &mut Needs,
-) -> Result<Backtest, ReplayError> {
+) -> Result<Option<Backtest>, ReplayError> {
     let (Member { group, rule, .. }, range) = (member, request.range);
     let alerting = rule
         .alerting
@@ -267,7 +270,7 @@ fn attempt(
             needs.add_query(&query, range, others, history);
         }
         if needs.have_grown {
-            return Err(ReplayError::Stopped("it starts over".to_owned()));
+            return Ok(ControlFlow::Break(()));
         }
         courses.advance(steps.clone(), found, history)?;
         if group.limit > 0 && courses.n_active(own) > group.limit {
@@ -279,8 +282,11 @@ fn attempt(
                 "the alerts exceed the limit of the group",
             );
         }
-        Ok(())
+        Ok(ControlFlow::Continue(()))
     })?;
+    if std::mem::take(&mut needs.have_grown) {
+        return Ok(None);
+    }
     courses.end_all(None);
     if warm_up.is_too_short(u32::MAX) {
         let reason =
@@ -290,10 +296,10 @@ fn attempt(
             reason,
         });
     }
-    Ok(Backtest {
+    Ok(Some(Backtest {
         variants,
         own,
         peaks: reader.into_peaks(),
         notes: [notes, cleared, gaps].concat(),
-    })
+    }))
 }

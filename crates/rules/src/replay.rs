@@ -12,7 +12,7 @@ mod overlay;
 mod reach;
 mod recorder;
 
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, ops::ControlFlow};
 
 use model::{DynSort as _, Millis, Series, Steps, TimeRange, Timestamp};
 use promql::{QueryOptions, ast::Expr};
@@ -247,11 +247,11 @@ impl<'a> Replay<'a> {
             .chain([&self.target.expr])
     }
 
-    /// Passes the pages of the rule to `accept`, which must change nothing if it says that the page has failed.
+    /// Passes the pages of the rule to `accept` until it breaks. It must change nothing if it says that the page has failed.
     pub(crate) fn run(
         mut self,
         notes: &mut Vec<Note>,
-        mut accept: impl FnMut(Page, &Overlay) -> Result<(), ReplayError>,
+        mut accept: impl FnMut(Page, &Overlay) -> Result<ControlFlow<()>, ReplayError>,
     ) -> Result<(), ReplayError> {
         let (history, start, end) = (self.history, self.range.start(), self.range.end());
         notes.extend(self.doubts.iter().map(|reason| Note {
@@ -274,7 +274,8 @@ impl<'a> Replay<'a> {
                     .filter_map(|(input, _)| reader.reach_into(input.member.rule))
             })
             .max();
-        while self.target.next <= end {
+        let mut flow = ControlFlow::Continue(());
+        while self.target.next <= end && flow.is_continue() {
             let (begun, until) = (
                 history.now(),
                 if self.is_stepwise {
@@ -287,7 +288,10 @@ impl<'a> Replay<'a> {
 
             self.target
                 .advance(history, &self.overlay, (begun, until), notes, |page| {
-                    accept(page, &self.overlay)
+                    if flow.is_continue() {
+                        flow = accept(page, &self.overlay)?;
+                    }
+                    Ok(())
                 })?;
             self.overlay.drop_before(
                 self.target.next

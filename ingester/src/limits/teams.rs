@@ -222,7 +222,8 @@ impl TeamLimiter {
 
     /// Returns what a heartbeat reports: the sum of each team as the first replica, and the groups.
     pub(crate) fn report(&self) -> (HashMap<String, u64>, Vec<v1::TeamGroups>) {
-        let (counts, mut budget) = (self.counts.lock(), MAX_TEAM_GROUPS);
+        let counts = self.counts.lock();
+        let mut budget = MAX_TEAM_GROUPS;
         let with_series = counts
             .accounts
             .iter()

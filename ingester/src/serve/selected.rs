@@ -2,7 +2,7 @@
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
 use ::archive::Selection;
-use merge::{Parts, SliceVisitor};
+use merge::{GroupReader, SliceVisitor};
 use model::{
     GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash, SummaryOptions,
     Windows,
@@ -127,7 +127,7 @@ impl Selected {
         &'s self,
         key: GroupKey,
         needs: Needs<'s>,
-    ) -> Result<Parts<'s>, EvalError> {
+    ) -> Result<GroupReader<'s>, EvalError> {
         let Self::Stored(pinned) = self else {
             let slices = self.read_only_copy(key, needs.windows)?;
             return Ok(Box::new(move |visit: &mut SliceVisitor<'_>| {

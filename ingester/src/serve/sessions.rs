@@ -8,7 +8,7 @@ use proto::{
     v1::{
         self,
         session_request::Call,
-        session_response::Part,
+        session_response::Payload,
         sessions_server::{Sessions, SessionsServer},
     },
 };
@@ -64,35 +64,37 @@ impl Session {
             check_node(serving.node.id(), Some(NodeId(request.node)))?;
             serving.wait_for_deletion(request.last_deletion).await?;
             let (versions, parts) = self.answer(call).await?;
-            let first = stream::iter([Ok(Part::Versions(versions))]);
+            let first = stream::iter([Ok(Payload::Versions(versions))]);
             let parts = first
                 .chain(parts)
                 .map_ok(Some)
                 .chain(stream::iter([Ok(None)]));
             return Ok(Some(
-                parts.map_ok(|part| v1::SessionResponse { part }).boxed(),
+                parts
+                    .map_ok(|payload| v1::SessionResponse { payload })
+                    .boxed(),
             ));
         }
         Ok(None)
     }
 
-    async fn answer(&mut self, call: Call) -> Result<(v1::Versions, Messages<Part>), Status> {
+    async fn answer(&mut self, call: Call) -> Result<(v1::Versions, Messages<Payload>), Status> {
         let pushdown = &self.pushdown;
         Ok(match call {
             Call::Summarize(request) => {
                 let answer = pushdown.summaries(request).await?;
                 self.pinned = answer.pinned;
-                let parts = answer.messages.map_ok(Part::Summarize).boxed();
+                let parts = answer.messages.map_ok(Payload::Summarize).boxed();
                 (pushdown.service.versions(answer.coverage), parts)
             }
             // The querier ignores these versions, since it has those of the `Summarize` that created the pin.
             Call::Read(request) => {
-                let parts = pushdown.groups(request)?.map_ok(Part::Read).boxed();
+                let parts = pushdown.groups(request)?.map_ok(Payload::Read).boxed();
                 (v1::Versions::default(), parts)
             }
             Call::Changes(version) => {
                 let (coverage, changes) = pushdown.changes_since(version);
-                let parts = stream::iter([Ok(Part::Changes(changes))]).boxed();
+                let parts = stream::iter([Ok(Payload::Changes(changes))]).boxed();
                 (pushdown.service.versions(coverage), parts)
             }
         })

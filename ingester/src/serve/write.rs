@@ -152,6 +152,8 @@ pub(crate) async fn write(
 }
 
 /// Returns the answer that makes the writer repeat its request with labels: no series was stored by its ID.
+///
+/// It cannot be an error, since the writers of all releases repeat a request with labels only after this answer.
 fn unknown_ids() -> v1::WriteResponse {
     v1::WriteResponse::default()
 }

@@ -139,7 +139,8 @@ impl Storage {
     /// Moves the border past all that retention has dropped, by time or by size. A longer retention does not bring those days back.
     pub(super) fn record_dropped(&self) {
         let by_size = Some(self.db.dropped_until()).filter(|until| *until > Timestamp::default());
-        let (dropped, mut record) = (self.first_kept().max(by_size), self.archive.record.lock());
+        let dropped = self.first_kept().max(by_size);
+        let mut record = self.archive.record.lock();
         if let Some(until) = dropped.filter(|_| record.border.has_archive()) {
             record.border.raise(until);
         }

@@ -5,7 +5,7 @@ use super::value::{BOUNDS, Kind};
 
 /// A metric family.
 #[derive(Debug)]
-pub(super) struct Family {
+pub(super) struct MetricFamily {
     /// The `# HELP` and `# TYPE` lines.
     pub(super) head: Box<[u8]>,
     pub(super) kind: Kind,
@@ -52,7 +52,7 @@ const SUBSYSTEMS: [&str; 16] = [
 ];
 
 /// Returns families with `n_series` series in total. The fraction `churning` of the metrics is replaced regularly.
-pub(super) fn families(n_series: usize, churning: f64) -> Vec<Family> {
+pub(super) fn families(n_series: usize, churning: f64) -> Vec<MetricFamily> {
     let mut layout = Layout {
         families: Vec::new(),
         n_metrics: 0,
@@ -79,7 +79,7 @@ pub(super) fn families(n_series: usize, churning: f64) -> Vec<Family> {
 }
 
 struct Layout {
-    families: Vec<Family>,
+    families: Vec<MetricFamily>,
     n_metrics: u64,
     churning: f64,
 }
@@ -96,7 +96,7 @@ impl Layout {
                 .collect();
             let help = format!("# HELP {name} {}.", help(kind));
             let head = format!("{help}\n# TYPE {name} {}\n", kind.type_name());
-            self.families.push(Family {
+            self.families.push(MetricFamily {
                 head: head.into_bytes().into(),
                 kind,
                 metrics,

@@ -3,7 +3,7 @@ use exposition::SyntaxError;
 use model::{Millis, Timestamp};
 
 use super::{
-    layout::{Family, Metric, families},
+    layout::{Metric, MetricFamily, families},
     number::{push_decimal, push_float, push_whole},
     replay::Replay,
     value::{BOUNDS, Kind, events, level, mean},
@@ -48,7 +48,7 @@ pub struct Fleet {
 #[derive(Debug)]
 enum Content {
     /// Synthetic series, the same for each target.
-    Families(Vec<Family>),
+    MetricFamilies(Vec<MetricFamily>),
     /// Recorded pages, assigned to the targets in turn.
     Recorded(Vec<Replay>),
 }
@@ -59,7 +59,7 @@ impl Fleet {
         let families = families(shape.series, shape.churn.fraction);
         Self {
             shape,
-            content: Content::Families(families),
+            content: Content::MetricFamilies(families),
         }
     }
 
@@ -80,7 +80,7 @@ impl Fleet {
     /// Returns the number of series of `target`.
     pub fn n_series(&self, target: usize) -> usize {
         match &self.content {
-            Content::Families(_) => self.shape.series,
+            Content::MetricFamilies(_) => self.shape.series,
             Content::Recorded(pages) => recorded_page(pages, target).map_or(0, Replay::n_series),
         }
     }
@@ -94,7 +94,7 @@ impl Fleet {
     pub fn write_page(&self, target: usize, now: Timestamp, page: &mut Vec<u8>) {
         let (at, mut end) = (self.values_at(now), Vec::new());
         let families = match &self.content {
-            Content::Families(families) => families,
+            Content::MetricFamilies(families) => families,
             Content::Recorded(pages) => {
                 if let Some(recorded) = recorded_page(pages, target) {
                     recorded.write(hash([self.shape.seed, target as u64]), at, page);

@@ -48,7 +48,7 @@ pub(super) struct Pieces<'a> {
 
 /// Series that lose the same labels when they arrive.
 #[derive(Clone)]
-struct Part {
+struct SeriesClass {
     matchers: Vec<Matcher>,
     /// The labels that the server adds to them.
     added: Labels,
@@ -56,7 +56,7 @@ struct Part {
     selector: usize,
 }
 
-impl Part {
+impl SeriesClass {
     fn with(&self, matcher: Matcher) -> Self {
         let mut part = self.clone();
         part.matchers.push(matcher);
@@ -95,7 +95,7 @@ impl<'a> Pieces<'a> {
     }
 
     /// Divides the selected series so that an external label can be told from an equal one that a series has itself.
-    fn parts(&self, range: TimeRange) -> anyhow::Result<Vec<Part>> {
+    fn parts(&self, range: TimeRange) -> anyhow::Result<Vec<SeriesClass>> {
         let external = wait(self.server.external_labels())?;
         let mut parts = Vec::new();
         for (selector, matchers) in self.selectors.iter().enumerate() {
@@ -106,7 +106,7 @@ impl<'a> Pieces<'a> {
                 }
                 _ => Ok(matcher.clone()),
             };
-            parts.push(Part {
+            parts.push(SeriesClass {
                 matchers: matchers.iter().map(literal).collect::<Result<_, _>>()?,
                 added: external.clone(),
                 selector,
@@ -120,8 +120,8 @@ impl<'a> Pieces<'a> {
                 Matcher::any_of(name, [value])?,
                 Matcher::new(MatchOp::NotEqual, name, value)?,
             );
-            let divide = |part: &Part| {
-                let own = Part {
+            let divide = |part: &SeriesClass| {
+                let own = SeriesClass {
                     added: part.added.without(name),
                     ..part.with(equal.clone())
                 };
@@ -136,7 +136,7 @@ impl<'a> Pieces<'a> {
     fn read_by(
         &mut self,
         depth: usize,
-        part: &Part,
+        part: &SeriesClass,
         range: TimeRange,
         work: u64,
         sink: &mut Sink<'_>,
@@ -215,7 +215,7 @@ impl<'a> Pieces<'a> {
 
     fn read_by_time(
         &self,
-        part: &Part,
+        part: &SeriesClass,
         range: TimeRange,
         sink: &mut Sink<'_>,
     ) -> anyhow::Result<()> {
@@ -237,7 +237,7 @@ impl<'a> Pieces<'a> {
     fn deliver(
         &self,
         mut all: Vec<ChunkedSeries>,
-        part: &Part,
+        part: &SeriesClass,
         range: TimeRange,
         sink: &mut Sink<'_>,
     ) -> anyhow::Result<()> {

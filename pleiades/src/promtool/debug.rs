@@ -14,7 +14,7 @@ const TIMEOUT: Duration = Duration::from_secs(90);
 #[derive(Debug, clap::Args)]
 pub(crate) struct Debug {
     /// What is collected.
-    what: Part,
+    what: Section,
     /// The URL of a member or of Prometheus. Give it by position or as --url.
     server: String,
     #[command(flatten)]
@@ -22,7 +22,7 @@ pub(crate) struct Debug {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-enum Part {
+enum Section {
     /// The page of /metrics.
     Metrics,
     /// The profiles of Go, which only Prometheus has.
@@ -32,7 +32,7 @@ enum Part {
 }
 
 /// Returns the part, the path and the file name of each page.
-fn pages() -> impl Iterator<Item = (Part, String, String)> {
+fn pages() -> impl Iterator<Item = (Section, String, String)> {
     let status = [
         "buildinfo",
         "cluster",
@@ -44,7 +44,7 @@ fn pages() -> impl Iterator<Item = (Part, String, String)> {
     ]
     .map(|name| {
         (
-            Part::All,
+            Section::All,
             format!("/api/v1/status/{name}"),
             format!("{name}.json"),
         )
@@ -59,13 +59,13 @@ fn pages() -> impl Iterator<Item = (Part, String, String)> {
     ]
     .map(|name| {
         (
-            Part::Pprof,
+            Section::Pprof,
             format!("/debug/pprof/{name}"),
             format!("{}.pb", name.replace("profile", "cpu")),
         )
     });
     [(
-        Part::Metrics,
+        Section::Metrics,
         "/metrics".to_owned(),
         "metrics.txt".to_owned(),
     )]
@@ -79,7 +79,7 @@ pub(crate) async fn run(args: Debug) -> anyhow::Result<()> {
         tar::Builder::new(GzEncoder::new(Vec::new(), Compression::default())),
         0,
     );
-    for (_, path, name) in pages().filter(|(part, ..)| [*part, Part::All].contains(&args.what)) {
+    for (_, path, name) in pages().filter(|(part, ..)| [*part, Section::All].contains(&args.what)) {
         let (client, request) = args.client.open(&args.server, &path, TIMEOUT)?;
         let response = client.call(&request, None).await?;
         if !response.status.is_success() {

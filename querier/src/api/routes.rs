@@ -11,10 +11,18 @@ use futures::future::BoxFuture;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 
 use super::{
-    Api, admin, admission, archive, backfill, backtest, cardinality, cluster, drop, exemplars,
-    features, federate, import, labels, lifecycle, metadata, notifications, openapi, otlp, queries,
-    query, relabelling, remote_read, routing, rule_check, rules, search, self_metrics, senders,
-    status, storage, targets, trace, tree, tsdb, usage, whoami, write,
+    Api,
+    alerting::{backfill, backtest, routing, rule_check, rules},
+    common::admission,
+    costs::{cardinality, drop, tsdb, usage},
+    openapi,
+    operation::{
+        admin, archive, cluster, features, lifecycle, notifications, queries, self_metrics, status,
+        storage, whoami,
+    },
+    reading::{exemplars, federate, labels, metadata, query, remote_read, search, tree},
+    scraping::{relabelling, targets, trace},
+    writing::{import, otlp, senders, write},
 };
 use crate::{
     access::Class::{self, Admin, Login, Read, Status, Write},

@@ -10,7 +10,6 @@ mod archived;
 mod assign;
 mod dispatch;
 mod jobs;
-mod sharing;
 #[cfg(test)]
 mod tests;
 

@@ -6,7 +6,7 @@ use std::{
 
 use cluster::Cluster;
 use model::{DynSort as _, GroupKey, NodeId, Shard};
-use promql::{Part, PartCost, ast::Span};
+use promql::{Subexpression, SubexpressionCost, ast::Span};
 
 use super::{Answers, Gap};
 use crate::Strategy;
@@ -15,7 +15,7 @@ use crate::Strategy;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Explanation {
     /// The parts of the expression, each before those inside it.
-    pub(crate) parts: Vec<(Part, PartCost)>,
+    pub(crate) parts: Vec<(Subexpression, SubexpressionCost)>,
     /// The aggregations of which ingesters have computed a share.
     pub(crate) cuts: Vec<Span>,
     /// The strategy that gave the result.

@@ -13,13 +13,13 @@ const BYTES_PER_SERIES: usize = 4 * size_of::<(Fingerprint, SeriesId)>();
 /// The IDs of series by the fingerprint of their labels, as the sender has encoded them.
 #[derive(Debug)]
 pub(crate) struct SeriesCache {
-    parts: Vec<Mutex<Part>>,
+    parts: Vec<Mutex<CacheStripe>>,
     /// The maximum number of series in one generation of a part.
     capacity: usize,
 }
 
 #[derive(Debug, Default)]
-struct Part {
+struct CacheStripe {
     current: HashMap<Fingerprint, SeriesId>,
     previous: HashMap<Fingerprint, SeriesId>,
     /// When the current generation began.
@@ -55,12 +55,12 @@ impl SeriesCache {
         part.insert(encoded, id, self.capacity);
     }
 
-    fn part(&self, encoded: Fingerprint) -> &Mutex<Part> {
+    fn part(&self, encoded: Fingerprint) -> &Mutex<CacheStripe> {
         &self.parts[encoded.0[0] as usize % N_PARTS]
     }
 }
 
-impl Part {
+impl CacheStripe {
     fn insert(&mut self, encoded: Fingerprint, id: SeriesId, capacity: usize) {
         if self.current.len() < capacity {
             self.current.insert(encoded, id);

@@ -9,7 +9,7 @@ use model::{Catalog, Changes, DataVersion, GroupKey};
 use parking_lot::Mutex;
 use proto::{
     MAX_MESSAGE_BYTES, SliceJoiner,
-    v1::{self, pushdown_client::PushdownClient, session_request::Call, session_response::Part},
+    v1::{self, pushdown_client::PushdownClient, session_request::Call, session_response::Payload},
 };
 use runtime::TracedChannel;
 use tonic::{Code, Status};
@@ -74,7 +74,7 @@ impl IngesterClient {
         let (versions, mut call) = begun.map_err(IngesterError::of_read)?;
         let (coverage, mut joiner) = (self.coverage_at(versions).await?, SliceJoiner::default());
         while let Some(part) = call.next().await.map_err(IngesterError::of_read)? {
-            let Part::Summarize(message) = part else {
+            let Payload::Summarize(message) = part else {
                 return Err(invalid(OTHER_CALL).into());
             };
             if let Some(id) = message.pin {
@@ -158,7 +158,8 @@ impl IngesterClient {
         }
         let begun = self.begin(Call::Changes(version.into())).await;
         let (versions, mut call) = begun.map_err(IngesterError::of_read)?;
-        let (Some(Part::Changes(changes)), None) = (call.next().await?, call.next().await?) else {
+        let (Some(Payload::Changes(changes)), None) = (call.next().await?, call.next().await?)
+        else {
             return Err(invalid(OTHER_CALL).into());
         };
         Ok((self.coverage_at(versions).await?, changes.into()))
@@ -227,8 +228,8 @@ impl Pin for RemotePin {
             }))
         };
         let mut joiner = SliceJoiner::default();
-        let batch = move |part: Result<Part, Status>| {
-            let Part::Read(message) = part? else {
+        let batch = move |part: Result<Payload, Status>| {
+            let Payload::Read(message) = part? else {
                 return Err(invalid(OTHER_CALL));
             };
             let partial = message.partial.map(partial::from_message);

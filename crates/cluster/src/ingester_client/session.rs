@@ -20,7 +20,7 @@ use parking_lot::Mutex;
 use prost::Message as _;
 use proto::{
     MAX_MESSAGE_BYTES,
-    v1::{self, session_request::Call, session_response::Part, sessions_client::SessionsClient},
+    v1::{self, session_request::Call, session_response::Payload, sessions_client::SessionsClient},
 };
 use tonic::{Code, Response, Status, Streaming};
 
@@ -53,7 +53,7 @@ pub(super) struct Answer {
 
 enum Source {
     Session(Box<Turn>),
-    OwnCall(BoxStream<'static, Result<Part, Status>>),
+    OwnCall(BoxStream<'static, Result<Payload, Status>>),
 }
 
 /// The use of a session by one call.
@@ -131,7 +131,7 @@ impl IngesterClient {
             has_pin: false,
         });
         match turn.next().await? {
-            Some(Part::Versions(versions)) => Ok((versions, Source::Session(turn))),
+            Some(Payload::Versions(versions)) => Ok((versions, Source::Session(turn))),
             _ => Err(Status::internal("the answer names no versions")),
         }
     }
@@ -140,22 +140,22 @@ impl IngesterClient {
     fn begin_own_call(&self, call: Call) -> BoxFuture<'_, Result<(v1::Versions, Source), Status>> {
         fn parts<M: 'static>(
             answer: Response<impl Stream<Item = Result<M, Status>> + Send + 'static>,
-            part: fn(M) -> Part,
+            payload: fn(M) -> Payload,
         ) -> (v1::Versions, Source) {
             let versions = versions_in(answer.metadata());
-            let parts = answer.into_inner().map_ok(part);
+            let parts = answer.into_inner().map_ok(payload);
             (versions, Source::OwnCall(parts.boxed()))
         }
         let mut rpc = self.pushdown();
         Box::pin(async move {
             Ok(match call {
                 Call::Summarize(call) => {
-                    parts(rpc.summarize(self.request(call)).await?, Part::Summarize)
+                    parts(rpc.summarize(self.request(call)).await?, Payload::Summarize)
                 }
-                Call::Read(call) => parts(rpc.read(self.request(call)).await?, Part::Read),
+                Call::Read(call) => parts(rpc.read(self.request(call)).await?, Payload::Read),
                 Call::Changes(call) => {
                     let answer = rpc.changes(self.request(call)).await?;
-                    parts(answer.map(|one| stream::iter([Ok(one)])), Part::Changes)
+                    parts(answer.map(|one| stream::iter([Ok(one)])), Payload::Changes)
                 }
             })
         })
@@ -164,21 +164,21 @@ impl IngesterClient {
 
 impl Answer {
     /// Returns the next message, or `None` if the answer is complete.
-    pub(super) async fn next(&mut self) -> Result<Option<Part>, Status> {
-        let part = match &mut self.source {
+    pub(super) async fn next(&mut self) -> Result<Option<Payload>, Status> {
+        let payload = match &mut self.source {
             Source::Session(turn) => turn.next().await?,
             Source::OwnCall(parts) => parts.try_next().await?,
         };
-        let n_bytes = match &part {
-            Some(Part::Summarize(message)) => message.encoded_len(),
-            Some(Part::Read(message)) => message.encoded_len(),
+        let n_bytes = match &payload {
+            Some(Payload::Summarize(message)) => message.encoded_len(),
+            Some(Payload::Read(message)) => message.encoded_len(),
             _ => 0,
         };
         self.n_received.fetch_add(n_bytes as u64, Ordering::Relaxed);
         if let Source::Session(turn) = &mut self.source {
             turn.n_bytes += n_bytes;
         }
-        Ok(part)
+        Ok(payload)
     }
 
     /// Ends the reading after the message that names a pin. The pin lasts as long as the answer.
@@ -192,15 +192,15 @@ impl Answer {
 }
 
 impl Turn {
-    async fn next(&mut self) -> Result<Option<Part>, Status> {
+    async fn next(&mut self) -> Result<Option<Payload>, Status> {
         let Some(session) = self.session.as_mut().filter(|_| !self.has_ended) else {
             return Ok(None);
         };
         // An answer that was cut off must not pass for a complete one.
         let response = session.responses.message().await?;
         let response = response.ok_or_else(|| Status::unavailable("the session has ended"))?;
-        self.has_ended = response.part.is_none();
-        Ok(response.part)
+        self.has_ended = response.payload.is_none();
+        Ok(response.payload)
     }
 }
 

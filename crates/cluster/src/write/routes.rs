@@ -23,14 +23,14 @@ pub(super) type Routes = BTreeMap<Receiver, Route>;
 pub(super) struct Plan<'a> {
     push: &'a Push,
     cluster: &'a Cluster,
-    parts: Vec<Part>,
+    parts: Vec<GroupRun>,
     /// The replicas whose disks fail.
     skipped: Vec<NodeId>,
     disk_error: Option<WriteError>,
 }
 
 /// Consecutive entries of a push that have one group.
-struct Part {
+struct GroupRun {
     list: List,
     indexes: Range<usize>,
     group: GroupKey,
@@ -59,10 +59,10 @@ fn labels_of_metadata(push: &Push, index: usize) -> Labels {
 impl<'a> Plan<'a> {
     pub(super) fn new(push: &'a Push, cluster: &'a Cluster) -> Result<Self, WriteError> {
         cluster.map().ok_or(WriteError::NoMap)?;
-        let mut parts: Vec<Part> = Vec::new();
+        let mut parts: Vec<GroupRun> = Vec::new();
         let mut add = |list, index: usize, group| match parts.last_mut() {
             Some(last) if (last.list, last.group) == (list, group) => last.indexes.end += 1,
-            _ => parts.push(Part {
+            _ => parts.push(GroupRun {
                 list,
                 indexes: index..index + 1,
                 group,
@@ -206,25 +206,25 @@ impl<'a> Plan<'a> {
         orphan.map_or(Ok(()), |part| Err(self.no_replica(part)))
     }
 
-    fn replicas(&self, part: &Part) -> impl Iterator<Item = NodeId> {
+    fn replicas(&self, part: &GroupRun) -> impl Iterator<Item = NodeId> {
         let healthy = self.cluster.replicas.healthy(part.group.shard());
         healthy.filter(|node| !self.skipped.contains(node))
     }
 
-    fn undecided(&self, part: &Part) -> impl Iterator<Item = NodeId> {
+    fn undecided(&self, part: &GroupRun) -> impl Iterator<Item = NodeId> {
         let replicas = self.replicas(part);
         replicas.filter(|node| !part.declined_by.contains(node))
     }
 
     /// Returns the ingesters with a lease that are no replicas of `part`.
-    fn witnesses(&self, part: &Part) -> impl Iterator<Item = NodeId> {
+    fn witnesses(&self, part: &GroupRun) -> impl Iterator<Item = NodeId> {
         let (replicas, shard) = (&self.cluster.replicas, part.group.shard());
         let has_samples = part.list != List::Metadata;
         let healthy = replicas.healthy_members();
         healthy.filter(move |node| has_samples && replicas.rank(shard, *node).is_none())
     }
 
-    fn no_replica(&self, part: &Part) -> WriteError {
+    fn no_replica(&self, part: &GroupRun) -> WriteError {
         let first = part.indexes.start;
         let series = match part.list {
             List::Known => self.push.known.labels(first),
@@ -237,7 +237,7 @@ impl<'a> Plan<'a> {
     }
 }
 
-impl Part {
+impl GroupRun {
     fn add_to(&self, route: &mut Route) {
         let indexes = match self.list {
             List::Known => &mut route.known,

@@ -21,7 +21,7 @@ use super::wire::WireError;
 
 /// A `MetricFamily`: the metrics with one name.
 #[derive(Clone, Copy, Debug, Default)]
-pub(super) struct Family<'a> {
+pub(super) struct MetricFamily<'a> {
     pub(super) name: &'a [u8],
     pub(super) help: &'a [u8],
     pub(super) unit: &'a [u8],
@@ -30,7 +30,7 @@ pub(super) struct Family<'a> {
     body: &'a [u8],
 }
 
-impl<'a> Family<'a> {
+impl<'a> MetricFamily<'a> {
     pub(super) fn read(body: &'a [u8]) -> Result<Self, WireError> {
         let mut family = Self {
             body,

@@ -5,14 +5,14 @@
 use std::{cell::RefCell, time::Duration};
 
 use super::{EvalResult, Evaluator, Sink};
-use crate::plan::Part;
+use crate::plan::Subexpression;
 
 /// Returns the time since a fixed point.
 pub type Clock<'c> = dyn Fn() -> Duration + 'c;
 
 /// What a part of an expression costs, without the parts inside it.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct PartCost {
+pub struct SubexpressionCost {
     /// The number of series that it returned.
     pub n_series: u64,
     /// The number of samples that it read.
@@ -32,17 +32,17 @@ struct State {
     current: Option<usize>,
     /// The time and the number of samples read when it became current.
     since: (Duration, u64),
-    costs: Vec<PartCost>,
+    costs: Vec<SubexpressionCost>,
 }
 
 impl<'c> Profile<'c> {
-    pub(super) fn new(parts: &[Part], clock: &'c Clock<'c>) -> Self {
+    pub(super) fn new(parts: &[Subexpression], clock: &'c Clock<'c>) -> Self {
         Self {
             clock,
             state: RefCell::new(State {
                 current: None,
                 since: (Duration::ZERO, 0),
-                costs: vec![PartCost::default(); parts.len()],
+                costs: vec![SubexpressionCost::default(); parts.len()],
             }),
         }
     }
@@ -61,7 +61,7 @@ impl<'c> Profile<'c> {
     }
 
     /// Adds the `costs` of an evaluation elsewhere, of whose samples `n_read` were just counted as read.
-    pub(super) fn add(&self, costs: &[PartCost], n_read: u64) {
+    pub(super) fn add(&self, costs: &[SubexpressionCost], n_read: u64) {
         let mut state = self.state.borrow_mut();
         state.since.1 += n_read;
         for (cost, other) in state.costs.iter_mut().zip(costs) {
@@ -71,7 +71,7 @@ impl<'c> Profile<'c> {
         }
     }
 
-    pub(super) fn into_costs(self) -> Vec<PartCost> {
+    pub(super) fn into_costs(self) -> Vec<SubexpressionCost> {
         self.state.into_inner().costs
     }
 }

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use model::{Millis, Statistic, Steps};
 
 use super::{
-    Cut, Part, QueryOptions,
+    Cut, QueryOptions, Subexpression,
     context::{Context, HistogramDetail},
     selections::{Selections, TimeBounds},
     tree::{MatrixOp, Root, ScalarOp, VectorOp},
@@ -33,7 +33,7 @@ pub(crate) struct Planner<'a> {
     /// The size of the regular expressions of `label_replace` so far, in bytes.
     pub(super) n_pattern_bytes: usize,
     /// The parts whose costs are measured, each before those inside it.
-    pub(super) parts: Vec<Part>,
+    pub(super) parts: Vec<Subexpression>,
     /// The number of parts around the current expression.
     depth: usize,
 }
@@ -117,7 +117,7 @@ impl<'a> Planner<'a> {
             return self.vector_op(expr, context);
         }
         let part = self.parts.len();
-        self.parts.push(Part {
+        self.parts.push(Subexpression {
             span: expr.span.clone(),
             depth: self.depth,
         });

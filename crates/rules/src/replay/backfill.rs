@@ -1,4 +1,6 @@
 //! What a recording rule would have stored.
+use std::ops::ControlFlow;
+
 use model::{Series, TimeRange, is_stale_nan};
 
 use super::{History, Member, Note, Reaches, Recorder, Replay, ReplayError, note};
@@ -60,7 +62,7 @@ fn pages(
     replay.run(&mut notes, |page, _| {
         let [first, last] = [page.steps.start(), page.steps.last()]
             .map(|at| TimeRange::at(at + member.group.query_offset));
-        accept(first.union(last), recorder.record(member, page)?)
+        accept(first.union(last), recorder.record(member, page)?).map(ControlFlow::Continue)
     })?;
     Ok(notes)
 }

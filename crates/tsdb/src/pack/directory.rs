@@ -6,7 +6,7 @@ use model::{GroupKey, Shard, TimeRange, Timestamp};
 use super::{
     Obstacle, PACK_FORMAT, Scope, damaged,
     page::{Page, Section},
-    parts::Parts,
+    parts::Downloaded,
 };
 use crate::codec::{DecodeError, Reader, open_any, put_bytes, put_uvarint, put_varint, seal};
 
@@ -98,7 +98,7 @@ impl Directory {
         .concat()
     }
 
-    pub(super) fn read(parts: &Parts) -> Result<Self, Obstacle> {
+    pub(super) fn read(parts: &Downloaded) -> Result<Self, Obstacle> {
         let tail = parts.get(parts.size.saturating_sub(TAIL_BYTES)..parts.size)?;
         let trailer = &tail[tail.len().saturating_sub(TRAILER_BYTES as usize)..];
         let trailer = trailer

@@ -17,7 +17,7 @@ use crate::codec::Reader;
 const MAX_GAP: u64 = if cfg!(test) { 100 } else { 1 << 20 };
 
 #[derive(Debug)]
-pub(super) struct Parts {
+pub(super) struct Downloaded {
     pub(super) size: u64,
     /// Whether a request costs so little that only the needed bytes are asked for.
     pub(super) is_local: bool,
@@ -27,7 +27,7 @@ pub(super) struct Parts {
     pages: Mutex<BTreeMap<u64, (Page, bool)>>,
 }
 
-impl Parts {
+impl Downloaded {
     pub(super) fn new(size: u64) -> Self {
         Self {
             size,

@@ -6,7 +6,8 @@ use model::{
 };
 
 use super::{
-    Directory, Obstacle, Obstacles, damaged, gathered::Gathered, parts::Parts, selected::Selected,
+    Directory, Obstacle, Obstacles, damaged, gathered::Gathered, parts::Downloaded,
+    selected::Selected,
 };
 use crate::{block::summary, table::RowRange, thin};
 
@@ -21,7 +22,7 @@ pub struct PackRead {
     pub(super) wanted: Wanted,
     pub(super) range: TimeRange,
     windows: Option<Windows>,
-    packs: Vec<(Parts, Option<Selected>)>,
+    packs: Vec<(Downloaded, Option<Selected>)>,
     /// For each pack, the deletions that it lacks.
     pub(super) deletions: Vec<Vec<Deletion>>,
 }
@@ -55,7 +56,7 @@ impl PackRead {
         range: TimeRange,
         windows: Option<Windows>,
     ) -> Self {
-        let packs = sizes.iter().map(|size| (Parts::new(*size), None));
+        let packs = sizes.iter().map(|size| (Downloaded::new(*size), None));
         Self {
             wanted: Wanted {
                 matchers: matchers.to_vec(),
@@ -199,7 +200,7 @@ impl PackRead {
     }
 
     /// Iterates over the packs with their indexes, once all are searched.
-    pub(super) fn searched(&self) -> impl Iterator<Item = (usize, &Parts, &Selected)> {
+    pub(super) fn searched(&self) -> impl Iterator<Item = (usize, &Downloaded, &Selected)> {
         let packs = self.packs.iter().enumerate();
         packs.map(|(index, (parts, selected))| {
             (
@@ -254,7 +255,7 @@ impl PackRead {
         if !self.wanted.with_samples {
             return Ok(keys);
         }
-        let require = |parts: &Parts, selected: &Selected| {
+        let require = |parts: &Downloaded, selected: &Selected| {
             let prefers_summaries = windows.is_some_and(|windows| {
                 let edges = windows.edges(selected.directory.scope.slots, MAX_EDGES);
                 edges.is_some_and(|edges| summary::may_serve(&edges, windows.statistic))

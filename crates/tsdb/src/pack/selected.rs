@@ -8,7 +8,7 @@ use super::{
     directory::{MetricPlace, Shared},
     index::{HeadPlace, IndexEntry},
     page::{Page, Section},
-    parts::Parts,
+    parts::Downloaded,
     read::Wanted,
 };
 use crate::{
@@ -46,7 +46,7 @@ pub(super) struct Chunk {
 #[derive(Clone, Copy)]
 pub(super) struct PackedGroup<'p> {
     selected: &'p Selected,
-    parts: &'p Parts,
+    parts: &'p Downloaded,
     key: GroupKey,
     /// The numbers of its entries in the sections of [`Shared::ALL`].
     entries: &'p [Range<u64>; 3],
@@ -54,7 +54,7 @@ pub(super) struct PackedGroup<'p> {
 
 impl Selected {
     /// Finds the series in the indexes of the metrics that are `wanted`.
-    pub(super) fn find(parts: &Parts, wanted: &Wanted) -> Result<Self, Obstacle> {
+    pub(super) fn find(parts: &Downloaded, wanted: &Wanted) -> Result<Self, Obstacle> {
         let directory = Directory::read(parts)?;
         let of_name = Vec::from_iter(
             wanted
@@ -123,7 +123,11 @@ impl Selected {
     }
 
     /// Returns `None` if the pack has no row of the group `key`.
-    pub(super) fn group<'p>(&'p self, parts: &'p Parts, key: GroupKey) -> Option<PackedGroup<'p>> {
+    pub(super) fn group<'p>(
+        &'p self,
+        parts: &'p Downloaded,
+        key: GroupKey,
+    ) -> Option<PackedGroup<'p>> {
         let groups = &self.directory.groups;
         let index = groups.binary_search_by_key(&key, |(key, _)| *key).ok()?;
         Some(PackedGroup {

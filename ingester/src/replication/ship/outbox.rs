@@ -61,7 +61,8 @@ impl Outbox {
 
     /// Queues `shipment` for `peers` without waiting. Returns the number of peers for which it was dropped.
     pub(super) fn push(&self, shipment: Shipment, peers: &[NodeId]) -> u64 {
-        let (shipment, mut queues) = (Arc::new(shipment), self.queues.lock());
+        let shipment = Arc::new(shipment);
+        let mut queues = self.queues.lock();
         let mut n_dropped = 0;
         for peer in peers {
             match queues.get_mut(peer) {

@@ -112,7 +112,8 @@ impl Pairs {
 
     /// Fails for a new pair if the others take too much memory.
     pub(super) fn elect(&self, request: v1::ElectRequest) -> Result<v1::ElectResponse, Status> {
-        let (now, mut table) = (self.components.clock.now(), self.table.lock());
+        let now = self.components.clock.now();
+        let mut table = self.table.lock();
         let key = Fingerprint::of(request.cluster.as_bytes());
         let room = table.make_room(&self.components, "the names of HA pairs");
         let mut pair = match table.get(key, now) {

@@ -32,7 +32,8 @@ impl Push {
         let groups = self.by_id.iter().map(|(id, _)| id.group).chain(groups);
         let (mut declined, mut forwarded_by) = (BTreeSet::new(), None);
         {
-            let (mut last, instant) = (serving.declined.0.lock(), Instant::now());
+            let mut last = serving.declined.0.lock();
+            let instant = Instant::now();
             last.retain(|_, at| instant < *at + FORWARDING);
             for group in groups {
                 if lacking.contains(group.shard()) {

@@ -34,7 +34,7 @@ impl Reason {
     }
 }
 
-/// The samples that were read or added are those that were stored or left out.
+/// Accounts for each sample of an import. The numbers of read and added samples must equal those of stored and omitted ones, or a sample was lost.
 #[derive(Debug, Default)]
 pub(super) struct Balance {
     pub(super) n_read: u64,

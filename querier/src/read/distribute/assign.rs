@@ -3,12 +3,12 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use cluster::Division;
 use foldhash::HashMap;
+use merge::Sharing;
 use model::{
     DynSort as _, GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash,
     Millis, NodeId, SummaryOptions, TimeRange,
 };
 
-use super::sharing::Sharing;
 use crate::read::explain::Handling;
 
 /// Sending a series from all replicas takes about as long as reading this many for their digests.

@@ -44,7 +44,8 @@ impl Ingesters {
     /// Returns the last catalogs of the ingesters that the querier and the leader have lost at about the same time. They have
     /// been assigned no target since, and writers skip them.
     pub(crate) fn last_catalogs(&self, cluster: &Cluster) -> Vec<(NodeId, LastCatalog)> {
-        let (now, contacts) = (self.components.clock.now(), self.contacts.lock());
+        let now = self.components.clock.now();
+        let contacts = self.contacts.lock();
         let unreachable = contacts.iter().filter(|(_, last)| last.is_unreachable);
         let gone = unreachable.filter_map(|(node, contact)| {
             let away = cluster

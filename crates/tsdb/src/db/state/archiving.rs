@@ -160,7 +160,8 @@ impl Archiving {
         if spans.is_empty() {
             return Ok(());
         }
-        let (mut state, mut batch) = (self.state.lock(), Batch::new());
+        let mut state = self.state.lock();
+        let mut batch = Batch::new();
         for span in spans {
             if state.spans.get(span).is_some_and(|one| one.is_archived) {
                 batch.delete(META, key_of(*span));
@@ -184,7 +185,8 @@ impl Archiving {
         stored: impl Iterator<Item = i64>,
         today: i64,
     ) -> BTreeSet<i64> {
-        let (state, mut all) = (self.state.lock(), BTreeSet::from_iter(stored));
+        let state = self.state.lock();
+        let mut all = BTreeSet::from_iter(stored);
         let is_kept = |day: &i64| FamilyKind::Blocks.start(*day) >= state.released;
         let spans = state.spans.range(..(today, None)).rev();
         let numbered = spans.filter_map(|((day, hour), _)| hour.is_none().then_some(*day));
@@ -248,7 +250,9 @@ impl Archiving {
     }
 
     pub(crate) fn set_archived(&self, new: NumberedSpan) -> Result<(), TsdbError> {
-        let (mut state, mut batch, span) = (self.state.lock(), Batch::new(), (new.day, new.hour));
+        let mut state = self.state.lock();
+        let mut batch = Batch::new();
+        let span = (new.day, new.hour);
         if state
             .spans
             .get(&span)

@@ -386,7 +386,8 @@ fn import(db: &Tsdb, labels: Labels, time: i64) {
 #[test]
 fn an_import_does_not_wait_for_maintenance() {
     let db = open_with(&MemoryStore::new(), None, DAY);
-    let (_maintenance, importer) = (db.maintenance.lock(), db.clone());
+    let _maintenance = db.maintenance.lock();
+    let importer = db.clone();
     let (done, is_done) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
         import(&importer, pod("a"), 0);

@@ -52,7 +52,8 @@ impl RelayGroup {
         header: RowHeader,
         values: &RowValues,
     ) -> Result<OutgoingRow, TsdbError> {
-        let (mut group, dictionary) = (self.group.lock(), values.dictionary());
+        let mut group = self.group.lock();
+        let dictionary = values.dictionary();
         if dictionary != group.current().id {
             return Err(TsdbError::ReplacedDictionary {
                 group: group.key,

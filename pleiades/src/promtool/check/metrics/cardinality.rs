@@ -1,13 +1,13 @@
 //! The table of series per metric that `--extended` prints.
 use model::MetricType;
 
-use super::family::Family;
+use super::family::MetricFamily;
 
 /// The number of blanks between two columns.
 const PADDING: usize = 4;
 
 /// Returns a table of series per metric family, the largest family first, with a total.
-pub(super) fn table(families: &[Family]) -> String {
+pub(super) fn table(families: &[MetricFamily]) -> String {
     let mut counts: Vec<(&str, usize)> = families
         .iter()
         .map(|family| (family.name.as_str(), n_series(family)))
@@ -26,7 +26,7 @@ pub(super) fn table(families: &[Family]) -> String {
 
 /// Returns the number of series of `family`. Like promtool, it assumes that all metrics of a histogram or summary have
 /// as many buckets or quantiles as the first one.
-fn n_series(family: &Family) -> usize {
+fn n_series(family: &MetricFamily) -> usize {
     let each = match family.kind() {
         MetricType::Histogram | MetricType::Summary => {
             2 + family.metrics.first().map_or(0, |metric| metric.n_parts)

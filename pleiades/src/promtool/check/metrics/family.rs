@@ -9,7 +9,7 @@ use model::{Labels, METRIC_NAME, MetricType, NameValidation, quote::quote};
 
 /// A metric family.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Family {
+pub(super) struct MetricFamily {
     pub(super) name: String,
     pub(super) has_help: bool,
     /// The type from the TYPE line. The first sample sets it to unknown if there was no such line.
@@ -18,7 +18,7 @@ pub(super) struct Family {
     pub(super) metrics: Vec<Metric>,
 }
 
-impl Family {
+impl MetricFamily {
     pub(super) fn kind(&self) -> MetricType {
         self.kind.unwrap_or_default()
     }
@@ -42,8 +42,8 @@ pub(super) struct PageError {
 }
 
 /// Returns the families of `page` that have samples, in the order of their first lines.
-pub(super) fn read(page: &[u8], names: NameValidation) -> Result<Vec<Family>, PageError> {
-    let mut families = Families {
+pub(super) fn read(page: &[u8], names: NameValidation) -> Result<Vec<MetricFamily>, PageError> {
+    let mut families = MetricFamilies {
         names,
         all: Vec::new(),
         by_name: HashMap::new(),
@@ -62,7 +62,7 @@ pub(super) fn read(page: &[u8], names: NameValidation) -> Result<Vec<Family>, Pa
             message,
         })?;
     }
-    let Families { mut all, .. } = families;
+    let MetricFamilies { mut all, .. } = families;
     all.retain(|family| !family.metrics.is_empty());
     Ok(all)
 }
@@ -107,15 +107,15 @@ fn as_scraped(page: &[u8]) -> Result<Vec<u8>, PageError> {
 }
 
 /// The families read so far.
-struct Families {
+struct MetricFamilies {
     names: NameValidation,
-    all: Vec<Family>,
+    all: Vec<MetricFamily>,
     by_name: HashMap<String, usize>,
     /// The index of a histogram or summary in its family, by family index and labels.
     by_labels: HashMap<(usize, Labels), usize>,
 }
 
-impl Families {
+impl MetricFamilies {
     fn add(&mut self, entry: &Entry<'_>) -> Result<(), String> {
         match entry {
             Entry::Comment(_) | Entry::Unit { .. } => {}
@@ -171,7 +171,7 @@ impl Families {
         }
         let family_idx = self.all.len();
         self.by_name.insert(name.to_owned(), family_idx);
-        self.all.push(Family {
+        self.all.push(MetricFamily {
             name: name.to_owned(),
             has_help: false,
             kind: None,

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use model::{Labels, MetricType, quote::quote};
 
-use super::family::Family;
+use super::family::MetricFamily;
 
 /// Base units, each with the units that it replaces.
 const UNITS: &[(&str, &[&str])] = &[
@@ -50,7 +50,7 @@ pub(super) struct Problem {
 }
 
 /// Returns all problems of `families` in the order in which promtool prints them.
-pub(super) fn problems(families: &[Family]) -> Vec<Problem> {
+pub(super) fn problems(families: &[MetricFamily]) -> Vec<Problem> {
     let mut problems: Vec<Problem> = families
         .iter()
         .flat_map(|family| {
@@ -65,7 +65,7 @@ pub(super) fn problems(families: &[Family]) -> Vec<Problem> {
 }
 
 /// Returns the texts of all problems of a family.
-fn texts(family: &Family) -> Vec<String> {
+fn texts(family: &MetricFamily) -> Vec<String> {
     let name = family.name.as_str();
     let kind = family.kind();
     let mut texts = Vec::new();
@@ -104,7 +104,7 @@ fn texts(family: &Family) -> Vec<String> {
 }
 
 /// Reports names and labels that contradict the type of `family`.
-fn check_type(family: &Family, kind: MetricType, report: &mut impl FnMut(&str)) {
+fn check_type(family: &MetricFamily, kind: MetricType, report: &mut impl FnMut(&str)) {
     let name = family.name.as_str();
     if kind == MetricType::Counter && !name.ends_with("_total") {
         report("counter metrics should have \"_total\" suffix");
@@ -132,7 +132,7 @@ fn check_type(family: &Family, kind: MetricType, report: &mut impl FnMut(&str)) 
 }
 
 /// Returns the label names of all metrics, repeated for each metric.
-fn label_names(family: &Family) -> impl Iterator<Item = &str> {
+fn label_names(family: &MetricFamily) -> impl Iterator<Item = &str> {
     let labels = family.metrics.iter().map(|metric| &metric.labels);
     labels.flat_map(|labels| labels.iter().map(|(name, _)| name))
 }

@@ -2,7 +2,7 @@
 use std::{collections::BTreeSet, num::NonZeroUsize, time::Duration};
 
 use cluster::{IngesterError, partial};
-use merge::{Groups, Parts, SliceVisitor, Slices};
+use merge::{GroupReader, Groups, SliceVisitor, Slices};
 use model::{GroupKey, GroupSlice, NodeId, SummaryOptions};
 use promql::{Plan, partial::Partial};
 use tsdb::{Needs, PinnedSelection, Tsdb};
@@ -174,7 +174,7 @@ impl Replicas for Pins<'_> {
                 let parts = move |visit: &mut SliceVisitor<'_>| {
                     group.parts().try_for_each(|part| visit(&part.unwrap()))
                 };
-                Ok(Box::new(parts) as Parts<'_>)
+                Ok(Box::new(parts) as GroupReader<'_>)
             },
         };
         let aggregated = merge::aggregate(&plan, &groups, &|_| Ok(()), None);

@@ -94,7 +94,8 @@ impl<'s> Savings<'s> {
         Ok(saved)
     }
 
-    /// Returns the savings in a chunk and its summary, which have `keys`. Explicit timestamps remain, for the other columns of the block.
+    /// Returns the bytes that dropping some columns saves in the chunk and the summary under `keys`.
+    /// Explicit timestamps save nothing, since other columns of the block may borrow them.
     fn of_columns(
         &self,
         block: &StoredBlock,

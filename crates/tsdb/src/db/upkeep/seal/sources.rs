@@ -48,7 +48,7 @@ pub(crate) struct SourceSeries {
     places: Vec<(DictionaryId, u32)>,
 }
 
-/// The sources of some days, and the series in them.
+/// The segments and blocks that have the rows of one group for some days. Sealing and packing read them as one table.
 pub(crate) struct Sources<'d> {
     pub(super) db: &'d Tsdb,
     reader: StoreReader<'d>,

@@ -58,7 +58,7 @@ impl Tsdb {
     ) -> Result<PushOutcome, TsdbError> {
         self.head.dictionary_ids.lock().reserve(&*self.store)?;
         let bounds = Bounds::new(&self.times, is_unordered);
-        let mut outcome = PushOutcome::default();
+        let mut out_of_bounds = Vec::new();
         let mut by_group: Vec<(GroupKey, usize)> = Vec::with_capacity(series.len());
         for (i, pushed) in series.iter().enumerate() {
             let is_acceptable = || pushed.values().any(|sample| bounds.contain(sample.at));
@@ -70,13 +70,11 @@ impl Tsdb {
                 SeriesName::InGroup(group, _) if is_acceptable() => by_group.push((group, i)),
                 // A series without any acceptable sample gets no ordinal.
                 SeriesName::Labels(_) | SeriesName::InGroup(..) => {
-                    outcome
-                        .rejected
-                        .extend(pushed.values().map(|sample| RejectedSample {
-                            series: i,
-                            sample,
-                            reason: RejectReason::OutOfBounds,
-                        }))
+                    out_of_bounds.extend(pushed.values().map(|sample| RejectedSample {
+                        series: i,
+                        sample,
+                        reason: RejectReason::OutOfBounds,
+                    }))
                 }
             }
         }
@@ -91,7 +89,6 @@ impl Tsdb {
                 .pushed_group(group)
                 .ok_or(TsdbError::UnknownSeries { group }),
         };
-        let n_out_of_bounds = outcome.rejected.len();
         let mut recalled: BTreeMap<GroupKey, Recalled> = BTreeMap::new();
         loop {
             let groups = parts.iter().map(|part| group_of(part[0]));
@@ -111,6 +108,10 @@ impl Tsdb {
                     locations.push(self.locate(group, series[*i].series)?);
                 }
             }
+            let mut outcome = PushOutcome {
+                rejected: out_of_bounds.clone(),
+                ..PushOutcome::default()
+            };
             let mut locations = locations.into_iter();
             let mut batches = Vec::with_capacity(guards.len());
             let mut unsure: Vec<&[(GroupKey, usize)]> = Vec::new();
@@ -143,11 +144,6 @@ impl Tsdb {
             if !unsure.is_empty() {
                 // Reading locks the groups, too.
                 batches.into_iter().for_each(|mut batch| batch.undo());
-                outcome.rejected.truncate(n_out_of_bounds);
-                outcome.n_stored = 0;
-                outcome.identical.clear();
-                outcome.out_of_order.clear();
-                outcome.maybe_out_of_order.clear();
                 for part in unsure {
                     let times = part
                         .iter()

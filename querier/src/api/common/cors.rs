@@ -1,0 +1,58 @@
+//! CORS headers for the origins of `--web.cors.origin`.
+//!
+//! Source: `util/httputil/cors.go` in Prometheus.
+use axum::{
+    extract::{Request, State},
+    http::{HeaderName, HeaderValue, Method, StatusCode, header},
+    middleware::Next,
+    response::{IntoResponse as _, Response},
+};
+use model::regex::Regex;
+
+const ALLOWED: [(HeaderName, &str); 3] = [
+    (
+        header::ACCESS_CONTROL_ALLOW_HEADERS,
+        "Accept, Authorization, Content-Type, Origin",
+    ),
+    (header::ACCESS_CONTROL_ALLOW_METHODS, "GET, POST, OPTIONS"),
+    (header::ACCESS_CONTROL_EXPOSE_HEADERS, "Date"),
+];
+
+/// Answers OPTIONS requests, and adds CORS headers to responses for other origins. Without `origins`, all are allowed.
+pub(crate) async fn allow(
+    State(origins): State<Option<Regex>>,
+    request: Request,
+    next: Next,
+) -> Response {
+    let origin = request.headers().get(header::ORIGIN).cloned();
+    let asked = crate::api::writing::push::header_text(
+        request.headers(),
+        header::ACCESS_CONTROL_REQUEST_HEADERS,
+    );
+    let names_team = asked.to_ascii_lowercase().contains("x-scope-orgid");
+    let mut response = match request.method() {
+        &Method::OPTIONS => StatusCode::NO_CONTENT.into_response(),
+        _ => next.run(request).await,
+    };
+    let headers = response.headers_mut();
+    headers.append(header::VARY, HeaderValue::from_static("Origin"));
+    let Some(origin) = origin else {
+        return response;
+    };
+    for (name, value) in ALLOWED {
+        headers.insert(name, HeaderValue::from_static(value));
+    }
+    if names_team {
+        headers.append(
+            header::ACCESS_CONTROL_ALLOW_HEADERS,
+            HeaderValue::from_static("X-Scope-OrgID"),
+        );
+    }
+    let allowed = match origins {
+        None => HeaderValue::from_static("*"),
+        Some(origins) if origin.to_str().is_ok_and(|text| origins.is_match(text)) => origin,
+        Some(_) => return response,
+    };
+    headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, allowed);
+    response
+}

@@ -1,0 +1,4 @@
+//! The endpoints of targets.
+pub(super) mod relabelling;
+pub(super) mod targets;
+pub(super) mod trace;

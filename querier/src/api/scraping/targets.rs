@@ -1,0 +1,284 @@
+//! `/targets` and `/scrape_pools`: the targets that the leading discoverer found, with the last scrapes of the ingesters.
+use std::{
+    collections::{BTreeMap, BTreeSet, HashMap},
+    sync::Arc,
+};
+
+use axum::extract::State;
+use cluster::{DiscovererClient, IngesterClient};
+use model::{GroupKey, Labels, NodeId, Target, TimeRange, Timestamp, format_duration};
+use proto::v1;
+
+use crate::{
+    answers::{Discovery, DiscoveryFailure},
+    api::{Answered, Api, ApiError, Params, Reply},
+    json::Fields,
+    read::Purpose,
+    times::rfc3339,
+};
+
+/// The discovered targets.
+#[derive(Debug, Default)]
+struct Discovered {
+    active: Vec<Target>,
+    /// The discovered labels of dropped targets with their jobs, up to `keep_dropped_targets` per job.
+    dropped: Vec<(String, Labels)>,
+    /// The number of dropped targets by job.
+    n_dropped: BTreeMap<String, u64>,
+}
+
+/// The last scrape of a target.
+#[derive(Clone, Debug)]
+pub(crate) struct Scrape {
+    pub(crate) health: v1::target_status::Health,
+    rank: u32,
+    pub(crate) error: String,
+    at: Timestamp,
+    duration_seconds: f64,
+    /// The ingesters that scrape the target.
+    pub(crate) ingesters: Vec<NodeId>,
+}
+
+impl Scrape {
+    /// Returns true if this scrape is preferred over `other`: it is later, or made by the first replica.
+    fn supersedes(&self, other: &Self) -> bool {
+        let order = |s: &Self| {
+            let is_known = s.health != v1::target_status::Health::Unknown;
+            (is_known, s.at, std::cmp::Reverse(s.rank))
+        };
+        order(self) > order(other)
+    }
+}
+
+/// The last scrapes by target. Targets with equal keys have different URLs.
+pub(crate) type Scrapes = HashMap<(GroupKey, String), (Target, Scrape)>;
+
+/// `/api/v1/targets`
+pub(crate) async fn targets(State(api): State<Arc<Api>>, params: Params) -> Answered {
+    let state = params.get("state").to_lowercase();
+    let wants = |what: &str| ["", "any", what].contains(&state.as_str());
+    let (discovered, scraped) = tokio::join!(discovered(&api), scrapes(&api));
+    let (scrapes, mut warnings) = scraped?;
+    let Discovered {
+        mut active,
+        mut dropped,
+        n_dropped,
+    } = discovered.unwrap_or_else(|why| {
+        // Without a leader, the ingesters still report the targets that they scrape.
+        warnings.push(format!(
+            "targets are shown as the ingesters know them: {why}"
+        ));
+        Discovered {
+            active: scrapes.values().map(|(target, _)| target.clone()).collect(),
+            dropped: Vec::new(),
+            n_dropped: BTreeMap::new(),
+        }
+    });
+    active.sort_by_cached_key(|target| (target.job.clone(), target.url()));
+    dropped.sort();
+    let pool = params.get("scrapePool");
+    let is_asked = |job: &str| pool.is_empty() || pool == job;
+    let active = active
+        .iter()
+        .filter(|target| wants("active") && is_asked(&target.job));
+    let shown = dropped
+        .iter()
+        .filter(|(job, _)| wants("dropped") && is_asked(job));
+    let reply = Reply::object(|fields| {
+        fields.objects("activeTargets", active, |fields, target| {
+            write_target(fields, target, scrape_of(&scrapes, target));
+        });
+        fields.objects("droppedTargets", shown, |fields, (job, labels)| {
+            fields.labels("discoveredLabels", labels);
+            fields.string("scrapePool", job);
+        });
+        let counts = fields.key("droppedTargetCounts");
+        if wants("dropped") {
+            counts.object(|fields| {
+                for (job, n) in &n_dropped {
+                    fields.integer(job, *n as i64);
+                }
+            })
+        } else {
+            counts.raw("null")
+        }
+    });
+    Ok(reply.with_warnings(warnings))
+}
+
+/// Returns the last scrape of `target`, under whichever of its keys it is scraped.
+pub(crate) fn scrape_of<'s>(scrapes: &'s Scrapes, target: &Target) -> Option<&'s Scrape> {
+    let find = |key| scrapes.get(&(key, target.url()));
+    let found = find(target.distinct_key()).or_else(|| find(target.key()));
+    found.map(|(_, scrape)| scrape)
+}
+
+fn write_target(fields: &mut Fields<'_>, target: &Target, scrape: Option<&Scrape>) {
+    let url = target.url();
+    fields
+        .labels("discoveredLabels", &target.discovered)
+        .labels("labels", &target.labels)
+        .string("scrapePool", &target.job)
+        .string("scrapeUrl", &url)
+        .string("globalUrl", &url)
+        .string("lastError", scrape.map_or("", |s| &s.error))
+        .string(
+            "lastScrape",
+            &rfc3339(scrape.map_or(Timestamp::default(), |s| s.at)),
+        )
+        .number(
+            "lastScrapeDuration",
+            scrape.map_or(0.0, |s| s.duration_seconds),
+        )
+        .string("health", scrape.map_or("unknown", health))
+        .string("scrapeInterval", &format_duration(target.settings.interval))
+        .string("scrapeTimeout", &format_duration(target.settings.timeout));
+}
+
+pub(crate) const fn health(scrape: &Scrape) -> &'static str {
+    match scrape.health {
+        v1::target_status::Health::Up => "up",
+        v1::target_status::Health::Down => "down",
+        v1::target_status::Health::Unknown => "unknown",
+    }
+}
+
+/// `/api/v1/scrape_pools`
+pub(crate) async fn pools(State(api): State<Arc<Api>>) -> Answered {
+    let Discovered {
+        active, dropped, ..
+    } = discovered(&api).await.map_err(ApiError::unavailable)?;
+    let jobs = active.into_iter().map(|target| target.job);
+    let mut jobs: BTreeSet<String> = jobs
+        .chain(dropped.into_iter().map(|(job, _)| job))
+        .collect();
+    // As in Prometheus, a job without targets is listed, too. Only its targets could say which team it belongs to.
+    if api.engine.visible().is_all() {
+        jobs.extend(api.engine.configuration().relabeling.keys().cloned());
+    }
+    Ok(Reply::object(|fields| {
+        fields.key("scrapePools").strings(jobs)
+    }))
+}
+
+/// `/api/v1/status/discovery`
+pub(crate) async fn failures(State(api): State<Arc<Api>>) -> Answered {
+    let ask = |mut leader: DiscovererClient| async move {
+        let request = v1::DiscoveryFailuresRequest {};
+        leader.discovery_failures(request).await
+    };
+    let answer = api.discoverers.on_leader(ask).await.map_err(|status| {
+        ApiError::unavailable(match status.code() {
+            tonic::Code::Unimplemented => "the leading discoverer runs an older release".to_owned(),
+            _ => status.message().to_owned(),
+        })
+    })?;
+    let answer = answer.into_inner();
+    let failures = answer.failures.into_iter().map(|one| DiscoveryFailure {
+        mechanism: one.mechanism,
+        error: one.error,
+    });
+    Ok(Reply::typed(&Discovery {
+        failures: failures.collect(),
+        n_failures: answer.n_failures,
+    }))
+}
+
+/// Returns true if the caller may see the objects of a Kubernetes namespace. That is all that is known of a target without final labels.
+pub(crate) fn sees_namespace(api: &Api, namespace: &str) -> bool {
+    let kubernetes = (api.access.file.as_ref()).and_then(|file| file.kubernetes.as_ref());
+    let label = kubernetes.map_or("namespace", |own| &own.label);
+    (api.engine.visible()).has(&Labels::from_pairs([(label, namespace)]))
+}
+
+/// Returns true if the caller may see a dropped or invalid target.
+pub(crate) fn sees_discovered(api: &Api, discovered: Option<&v1::Labels>) -> bool {
+    let labels = || discovered.map(Labels::from).unwrap_or_default();
+    api.engine.visible().is_all()
+        || sees_namespace(api, labels().value("__meta_kubernetes_namespace"))
+}
+
+/// Returns the caller's targets among those that the leading discoverer found.
+///
+/// # Errors
+/// Why it did not answer.
+async fn discovered(api: &Api) -> Result<Discovered, String> {
+    let asked = api.discoverers.targets().await;
+    let mut answer = asked.map_err(|status| status.message().to_owned())?;
+    let active: Result<Vec<_>, _> = answer.active.iter().map(Target::try_from).collect();
+    let (mut active, visible) = (
+        active.map_err(|error| error.to_string())?,
+        api.engine.visible(),
+    );
+    if visible.is_all() {
+        for job in api.engine.configuration().relabeling.keys() {
+            answer.n_dropped.entry(job.clone()).or_default();
+        }
+    } else {
+        active.retain(|target| visible.has(&target.labels));
+        (answer.dropped).retain(|target| sees_discovered(api, target.discovered.as_ref()));
+        answer.n_dropped = active.iter().map(|one| (one.job.clone(), 0)).collect();
+        for target in &answer.dropped {
+            *answer.n_dropped.entry(target.job.clone()).or_default() += 1;
+        }
+    }
+    let dropped = |target: v1::DroppedTarget| {
+        let labels = target.discovered.as_ref().map(Labels::from);
+        (target.job, labels.unwrap_or_default())
+    };
+    Ok(Discovered {
+        active,
+        dropped: answer.dropped.into_iter().map(dropped).collect(),
+        n_dropped: answer.n_dropped.into_iter().collect(),
+    })
+}
+
+/// Returns the last scrapes of the caller's targets on all ingesters, and warnings if some did not answer.
+pub(crate) async fn scrapes(api: &Api) -> Result<(Scrapes, Vec<String>), ApiError> {
+    let (mut scrapes, warnings) = scrapes_of_all_teams(api).await?;
+    scrapes.retain(|_, (target, _)| api.engine.visible().has(&target.labels));
+    Ok((scrapes, warnings))
+}
+
+pub(crate) async fn scrapes_of_all_teams(api: &Api) -> Result<(Scrapes, Vec<String>), ApiError> {
+    let now = api.engine.components.clock.now();
+    let asked = api
+        .engine
+        .reader
+        .ask(TimeRange::at(now), Purpose::State, IngesterClient::targets)
+        .await?;
+    let warnings = asked.warning().into_iter().collect();
+    let mut scrapes = Scrapes::new();
+    let statuses = asked.answers.into_iter();
+    let statuses = statuses.flat_map(|(node, answer)| {
+        let of_node = answer.into_iter();
+        of_node.map(move |status| (node, status))
+    });
+    for (node, status) in statuses {
+        let Some(Ok(target)) = status.target.as_ref().map(Target::try_from) else {
+            continue;
+        };
+        let mut scrape = Scrape {
+            health: status.health(),
+            rank: status.rank,
+            error: status.last_error.clone(),
+            at: Timestamp::from_millis(status.last_scrape_millis),
+            duration_seconds: status.last_duration_seconds,
+            ingesters: vec![node],
+        };
+        let key = (GroupKey(status.key), target.url());
+        match scrapes.get_mut(&key) {
+            Some((_, other)) => {
+                other.ingesters.push(node);
+                if scrape.supersedes(other) {
+                    scrape.ingesters = std::mem::take(&mut other.ingesters);
+                    *other = scrape;
+                }
+            }
+            None => {
+                scrapes.insert(key, (target, scrape));
+            }
+        }
+    }
+    Ok((scrapes, warnings))
+}
