@@ -1,4 +1,4 @@
-//! Scrapes, rules, alerts and the HTTP API behave as in Debian's Prometheus.
+//! Scrapes, rules, alerts, remote write and the HTTP API behave as in Debian's Prometheus.
 use loadtest::twin::{self, Args, Deployment};
 
 use crate::support::PROMETHEUS;
@@ -29,6 +29,16 @@ async fn requests_get_the_answers_of_prometheus() {
         deployment: Deployment::All,
         seeds: 2000,
         http: true,
+        ..args()
+    };
+    assert!(twin::run(args).await.unwrap());
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_receiving_prometheus_gets_the_stored_samples() {
+    let args = Args {
+        seeds: 2,
+        sending: true,
         ..args()
     };
     assert!(twin::run(args).await.unwrap());

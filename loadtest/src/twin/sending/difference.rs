@@ -12,6 +12,8 @@ pub(super) enum Flaw {
     Extra,
     /// The receiver has a sample under several values of the external label.
     Twice,
+    /// The receiver has a sample with another value.
+    Changed,
     /// The receiver has refused a request.
     Refused,
 }

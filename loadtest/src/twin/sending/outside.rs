@@ -168,12 +168,17 @@ fn page(job: Job, generation: u32, now: i64) -> String {
     let first_changing = N_STEADY + generation * N_CHANGING;
     let mut page = String::new();
     for id in (0..N_STEADY).chain(first_changing..first_changing + N_CHANGING) {
+        let value = now % 1_000_000 * 100 + i64::from(id);
         if job == Job::Stamped {
             for age in AGES {
-                let _ = writeln!(page, "{STAMPED_METRIC}{{id=\"{id}\"}} {id} {}", now - age);
+                let _ = writeln!(
+                    page,
+                    "{STAMPED_METRIC}{{id=\"{id}\"}} {value}.{age} {}",
+                    now - age
+                );
             }
         } else {
-            let _ = writeln!(page, "{metric}{{id=\"{id}\"}} {id}");
+            let _ = writeln!(page, "{metric}{{id=\"{id}\"}} {value}");
         }
     }
     page

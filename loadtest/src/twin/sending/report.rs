@@ -29,6 +29,8 @@ pub(super) struct Report {
     pub(super) n_shifted: usize,
     /// The number of those that it has with the timestamps of two replicas, in a seed with a kill.
     pub(super) n_repeated: usize,
+    /// The number of those whose values each replica measures itself.
+    pub(super) n_uncompared: usize,
     pub(super) traffic: Traffic,
     /// Sorted by time, except that those in shared series come last.
     pub(super) differences: Vec<Difference>,
@@ -69,13 +71,15 @@ impl fmt::Display for Report {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "{} samples ({} missing, {} extra, {} twice, {} shifted, {} repeated), {} requests, {} refusals",
+            "{} samples ({} missing, {} extra, {} twice, {} changed, {} shifted, {} repeated, {} compared only by time), {} requests, {} refusals",
             self.n_samples,
             self.count(Flaw::Missing),
             self.count(Flaw::Extra),
             self.count(Flaw::Twice),
+            self.count(Flaw::Changed),
             self.n_shifted,
             self.n_repeated,
+            self.n_uncompared,
             self.traffic.n_requests,
             self.traffic.refusals.len(),
         )?;

@@ -1,4 +1,4 @@
-//! Compares the raw samples of a sender and its receiver. Only timestamps count, since replicas measure their scrapes differently.
+//! Compares the raw samples of a sender and its receiver.
 use std::collections::{BTreeMap, BTreeSet};
 
 use harness::Series;
@@ -11,6 +11,9 @@ use super::{
 
 /// Selects all samples of a trial.
 pub(super) const QUERY: &str = r#"{__name__=~".+"}[1h]"#;
+
+/// Each replica that scrapes a slot has its own values of these metrics.
+const OF_REPLICA: [&str; 2] = ["scrape_duration_seconds", "scrape_series_added"];
 
 /// How samples are compared. Times are Unix milliseconds.
 #[derive(Clone, Debug)]
@@ -35,6 +38,8 @@ pub(super) struct Comparison {
     pub(super) n_shifted: usize,
     /// The number of those that it has with the timestamps of two replicas.
     pub(super) n_repeated: usize,
+    /// The number of those whose values are not compared, since they are [`OF_REPLICA`].
+    pub(super) n_uncompared: usize,
     pub(super) differences: Vec<Difference>,
 }
 
@@ -47,6 +52,10 @@ struct Pair {
     received: BTreeSet<i64>,
     /// What was received under several values of the external label.
     twice: BTreeSet<i64>,
+    /// The stored values, unless replicas may differ about them.
+    values: BTreeMap<i64, String>,
+    /// What was received with another value.
+    changed: BTreeSet<i64>,
 }
 
 /// Compares the results of [`QUERY`].
@@ -59,10 +68,21 @@ pub(super) fn compare(stored: &[Series], received: &[Series], terms: &Terms) -> 
         let job = series.labels["job"].as_str().filter(|_| has_scrape_times);
         pair.max_shift = job.and_then(|job| terms.max_shifts.get(job).copied());
         pair.stored.extend(times(series));
+        if pair.max_shift.is_none()
+            || OF_REPLICA
+                .iter()
+                .all(|name| series.labels["__name__"] != *name)
+        {
+            let values = series.samples.iter().map(|(_, value)| value.clone());
+            pair.values.extend(times(series).zip(values));
+        }
     }
     for series in received {
         let pair = pairs.entry(name(series)).or_default();
-        for at in times(series) {
+        for (at, (_, value)) in times(series).zip(&series.samples) {
+            if pair.values.get(&at).is_some_and(|stored| stored != value) {
+                pair.changed.insert(at);
+            }
             if !pair.received.insert(at) {
                 pair.twice.insert(at);
             }
@@ -77,7 +97,9 @@ pub(super) fn compare(stored: &[Series], received: &[Series], terms: &Terms) -> 
 
 impl Comparison {
     fn add(&mut self, name: &str, pair: &Pair, terms: &Terms) {
-        self.n_samples += pair.stored.range(..=terms.cutoff).count();
+        let n_samples = pair.stored.range(..=terms.cutoff).count();
+        self.n_samples += n_samples;
+        self.n_uncompared += n_samples - pair.values.range(..=terms.cutoff).count();
         let mut missing = &pair.stored - &pair.received;
         let mut extra = &pair.received - &pair.stored;
         extra.retain(|at| {
@@ -95,6 +117,7 @@ impl Comparison {
         add(Flaw::Missing, &missing);
         add(Flaw::Extra, &extra);
         add(Flaw::Twice, &pair.twice);
+        add(Flaw::Changed, &pair.changed);
     }
 }
 
@@ -166,6 +189,16 @@ mod tests {
                 r#"Extra at 8.0 s: 1 of {job="a", team="a"} from 10000 to 10000"#,
                 r#"Twice at 4.0 s: 1 of {job="a", team="a"} from 6000 to 6000"#,
             ]
+        );
+    }
+
+    #[test]
+    fn another_value_is_a_difference() {
+        let mut received = series("a", &[2.0, 4.0]);
+        received.samples[1].1 = "2".to_owned();
+        assert_eq!(
+            differences(&[2.0, 4.0], &[received], true),
+            [r#"Changed at 2.0 s: 1 of {job="a", team="a"} from 4000 to 4000"#]
         );
     }
 

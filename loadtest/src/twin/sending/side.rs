@@ -119,6 +119,7 @@ impl Side {
             n_samples,
             n_shifted,
             n_repeated,
+            n_uncompared,
             mut differences,
         } = self.compare_when_caught_up(origin, script).await?;
         let traffic = self.receiver.traffic().await;
@@ -133,6 +134,7 @@ impl Side {
             n_samples,
             n_shifted,
             n_repeated,
+            n_uncompared,
             traffic,
             differences,
             history,
