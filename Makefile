@@ -6,7 +6,7 @@
 # test          Run the quick tests: those of each crate of the product, and one cluster of real processes.
 # test-all      Run test, test-slow and test-scripts.
 # test-slow     Run the other Rust tests: real processes, simulations, manifests and long random tests.
-# test-scripts  Run the tests in other languages: the models of protocols, and the web UI with a short form of ui-test.
+# test-scripts  Run the tests in other languages: the model of replication, and the web UI with a short form of ui-test.
 # long-test     Run simulations, mutations, fuzz targets, the twin and chaos with new seeds. SEED=n, SCALE=n, STEPS="names"
 # conformance   Run test data of Prometheus and other projects, which is not part of this repository. CORPUS=dir, SKIP="test names"
 # kills         Repeat kill -9 under load and during sealing, and verify the stored data each time. KILLS=n
@@ -18,8 +18,8 @@
 # attack        Attack a local cluster under load and check that only the attacker suffers. ATTACK="flags"
 # differential  Compare the time series database with a simple model in random test cases. CASES=n
 # bench         Compare the costs with Prometheus and VictoriaMetrics. BENCH="kubernetes, upkeep, history, ingest, jitter, push, send, otlp, disk, restart, teams, logins or query, with flags"
-# sim           Simulate clusters with faults: every scenario, random ones, and accidents with an archive. SEEDS=n, FIRST_SEED=n
-# mutations     Break each rule of the replication protocol in the code, and check that the simulation notices.
+# sim           Simulate clusters with faults: every scenario, random ones, remote write, and accidents with an archive. SEEDS=n, FIRST_SEED=n
+# mutations     Break each rule of the replication protocol and each promise of remote write in the code, and check that the simulation notices.
 # fuzz          Run each fuzz target. Failing inputs stay in the cache directory. FUZZ_SECONDS=n, FUZZ_SEED=n
 # chart         Copy the rules, dashboards and configurations of the kustomize manifests into the Helm chart.
 # test-chart    Install, upgrade and roll back the Helm chart in a local Kubernetes API server. HELM=binary
@@ -106,7 +106,6 @@ test-slow: test-tools build
 test-scripts: build ui
 	@scripts/setup $(BROWSER_PACKAGES)
 	docs/internals/replication/model.py --seeds 0:100
-	docs/internals/replication/sending.py --seeds 0:100
 	npm --prefix ui test --silent
 	CHROMIUM=$${CHROMIUM:-$$(command -v chromium || command -v chromium-browser)} npm --prefix ui run --silent test:short
 

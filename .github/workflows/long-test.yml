@@ -15,7 +15,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        steps: [unoptimized, properties model stops sim mutations fuzz twin chaos]
+        steps: [unoptimized, properties model sim mutations fuzz twin chaos]
     runs-on: ubuntu-24.04
     timeout-minutes: 330
     container:

@@ -151,8 +151,17 @@ impl Client<'_> {
         };
         let compressed = snap::raw::Encoder::new().compress_vec(&message.encode_to_vec());
         let body = compressed.map_err(|error| error.to_string())?;
+        self.write(remote::Version::V1, body).await
+    }
+
+    /// Like [`Self::push`], for a compressed request.
+    pub(crate) async fn write(
+        self,
+        version: remote::Version,
+        body: Vec<u8>,
+    ) -> Result<(StatusCode, String), String> {
         let request = Request::post("/api/v1/write")
-            .header(header::CONTENT_TYPE, "application/x-protobuf")
+            .header(header::CONTENT_TYPE, version.content_type())
             .header(header::CONTENT_ENCODING, "snappy")
             .body(Full::from(body));
         let request = request.map_err(|error| error.to_string())?;
@@ -185,12 +194,12 @@ impl Client<'_> {
         status.is_success().then(|| answer["data"].take())
     }
 
-    /// Returns the value of the member's own metric `name`, which has no labels.
+    /// Returns the value of the member's own metric `name`, which has one series.
     pub(crate) async fn metric(self, name: &str) -> Option<u64> {
         let request = Request::get("/metrics").body(Full::default()).ok()?;
         let (_, page) = self.send(request).await.ok()?;
         let mut lines = std::str::from_utf8(&page).ok()?.lines();
-        lines.find_map(|line| line.strip_prefix(name)?.trim().parse().ok())
+        lines.find_map(|line| line.strip_prefix(name)?.rsplit(' ').next()?.parse().ok())
     }
 
     /// Sends a request on a new connection.

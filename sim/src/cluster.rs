@@ -16,7 +16,7 @@ use crate::{
     host::{Host, N_ZONES},
     network::{Network, Partition, Scope},
     process::Process,
-    teams::Workload,
+    sending, teams,
     trace::Trace,
     user::User,
 };
@@ -76,6 +76,7 @@ impl Clock for HostClock {
 #[derive(Clone, Copy)]
 pub(crate) struct Flags {
     has_teams: bool,
+    has_exemplars: bool,
     ip: Option<IpAddr>,
     zone: Option<usize>,
     pub(crate) retention: Millis,
@@ -88,6 +89,15 @@ impl Flags {
     }
 }
 
+/// What the cluster scrapes, and who uses it.
+#[derive(Clone)]
+pub(crate) enum Workload {
+    /// The [`Fleet`], and the queries and pushes of the [`User`].
+    Fleet,
+    Teams(teams::Workload),
+    Sending(sending::World),
+}
+
 /// All hosts of a run.
 pub(crate) struct Cluster {
     rng: Rng,
@@ -95,8 +105,9 @@ pub(crate) struct Cluster {
     network: Network,
     user: User,
     fleet: Arc<Mutex<Fleet>>,
-    /// In a run with teams, it takes the place of the fleet and of the requests of the user.
-    teams: Option<Workload>,
+    workload: Workload,
+    /// When ingesters were killed because they had not stopped by their next start.
+    pub(crate) cut_stops: Vec<Duration>,
     now: Duration,
     /// Whether the ingesters are in different zones.
     pub(crate) has_zones: bool,
@@ -113,7 +124,7 @@ impl Cluster {
         has_ips: bool,
         trace: &Trace,
         user: User,
-        teams: Option<Workload>,
+        workload: Workload,
     ) -> Self {
         // The faults use the seed itself.
         let mut rng = Rng::with_seed(seed).fork();
@@ -123,7 +134,8 @@ impl Cluster {
             trace: trace.clone(),
             user,
             fleet: Arc::default(),
-            teams,
+            workload,
+            cut_stops: Vec::new(),
             now: Duration::ZERO,
             has_zones,
             has_ips,
@@ -133,7 +145,12 @@ impl Cluster {
         let ingesters = (0..N_INGESTERS).map(Host::Ingester);
         let queriers = (0..N_QUERIERS).map(Host::Querier);
         let hosts = discoverers.chain(ingesters).chain(queriers);
-        let rulers = (0..if cluster.teams.is_some() { 0 } else { N_RULERS }).map(Host::Ruler);
+        let n_rulers = match cluster.workload {
+            Workload::Fleet => N_RULERS,
+            Workload::Teams(_) => 0,
+            Workload::Sending(_) => 1,
+        };
+        let rulers = (0..n_rulers).map(Host::Ruler);
         for host in hosts.chain([Host::Exporter, Host::User]).chain(rulers) {
             cluster.boot(host);
         }
@@ -208,7 +225,8 @@ impl Cluster {
             clock_error: Arc::default(),
             has_power: true,
             flags: Flags {
-                has_teams: self.teams.is_some(),
+                has_teams: matches!(self.workload, Workload::Teams(_)),
+                has_exemplars: matches!(self.workload, Workload::Sending(_)),
                 ip: None,
                 zone: host.zone().filter(|_| self.has_zones),
                 retention: Millis::ZERO,
@@ -226,6 +244,8 @@ impl Cluster {
         let Some(machine) = machine.filter(|m| m.process.is_none() || m.stop.is_cancelled()) else {
             return;
         };
+        self.cut_stops
+            .extend(machine.process.is_some().then_some(self.now));
         (machine.process, machine.stop) = (None, CancellationToken::new());
         let stop = machine.stop.clone();
         if !machine.has_power {
@@ -245,13 +265,18 @@ impl Cluster {
             machine.flags.ip = Some(self.network.renumber(host));
         }
         let (flags, error) = (machine.flags, Arc::clone(&machine.clock_error));
-        let main: Main = match (host, self.teams.clone()) {
-            (Host::Exporter, Some(workload)) => Box::pin(workload.run(network)),
-            (Host::User, Some(_)) => Box::pin(self.user.clone().administer(network)),
-            (Host::Exporter, None) => {
+        let main: Main = match (host, self.workload.clone()) {
+            (Host::Exporter, Workload::Fleet) => {
                 Box::pin(exporter::run(network, seed, Arc::clone(&self.fleet)))
             }
-            (Host::User, None) => Box::pin(self.user.clone().run(self.network.clone(), seed)),
+            (Host::Exporter, Workload::Teams(workload)) => Box::pin(workload.run(network)),
+            (Host::Exporter, Workload::Sending(world)) => {
+                Box::pin(world.run(network, self.user.clone()))
+            }
+            (Host::User, Workload::Fleet) => {
+                Box::pin(self.user.clone().run(self.network.clone(), seed))
+            }
+            (Host::User, _) => Box::pin(self.user.clone().administer(network)),
             _ => Box::pin(async move {
                 let clock = HostClock {
                     steady: TokioClock::starting_at(now),
@@ -372,6 +397,7 @@ async fn run_role(
             settings.member.identity.grpc_ip = flags.ip;
             settings.member.identity.zone =
                 flags.zone.map_or_else(String::new, |n| format!("zone-{n}"));
+            settings.features.exemplars = flags.has_exemplars;
             settings.storage.retention_time = flags.retention;
             settings.storage.retention_size = flags.retention_bytes.unwrap_or(0);
             let ended = ingester::run(settings, components, store, stop);

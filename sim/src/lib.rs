@@ -14,6 +14,7 @@
 //!
 //! [`run_archive`] is a second kind of run, in which an operator has accidents with an archive over several days.
 //! [`run_teams`] is a third, for the limits of series that ingesters enforce together.
+//! [`run_sending`] has the faults of the first kind, and a receiver of remote write as its oracle.
 //!
 //! # Replay
 //!
@@ -42,11 +43,12 @@ mod notification;
 mod process;
 mod run;
 mod scenarios;
+mod sending;
 mod teams;
 mod trace;
 mod user;
 
-pub use self::{archive::run_archive, teams::run_teams};
+pub use self::{archive::run_archive, sending::run_sending, teams::run_teams};
 pub use check::Verdict;
 pub use run::{Outcome, run};
 pub use scenarios::{SCENARIOS, Scenario};

@@ -11,6 +11,7 @@ fn main() -> ExitCode {
     let scenario = SCENARIOS.iter().find(|s| Some(s.name) == name.as_deref());
     let other_kind: Option<fn(u64) -> sim::Outcome> = match name.as_deref() {
         Some("archive") => Some(sim::run_archive),
+        Some("sending") => Some(sim::run_sending),
         Some("teams") => Some(sim::run_teams),
         _ => None,
     };
@@ -18,7 +19,7 @@ fn main() -> ExitCode {
     else {
         let names: Vec<_> = SCENARIOS.iter().map(|scenario| scenario.name).collect();
         println!(
-            "usage: sim SEED [SCENARIO]\nscenarios: archive teams {}",
+            "usage: sim SEED [SCENARIO]\nscenarios: archive sending teams {}",
             names.join(" ")
         );
         return ExitCode::from(2);

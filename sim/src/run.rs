@@ -9,7 +9,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 use crate::{
     check::{Disturbance, Evidence, Outages, Verdict, earliest_end},
-    cluster::{Cluster, EPOCH, Flags, N_DISCOVERERS, REPLICATION_FACTOR},
+    cluster::{Cluster, EPOCH, Flags, N_DISCOVERERS, REPLICATION_FACTOR, Workload},
     faults::{Fault, Kind, Signal, Victim, faults, single},
     history,
     host::Host,
@@ -53,6 +53,32 @@ pub struct Outcome {
     pub violations: Vec<String>,
 }
 
+impl Outcome {
+    /// Returns the outcome of a run without the queries of the user.
+    pub(crate) fn new(
+        seed: u64,
+        trace: &Trace,
+        faults: Vec<String>,
+        ended: Result<Vec<Verdict>, String>,
+    ) -> Self {
+        let log = trace.log();
+        Self {
+            seed,
+            digest: log.digest,
+            n_events: log.n_events,
+            faults,
+            lines: log.lines,
+            n_queries: 0,
+            n_incomplete: 0,
+            violations: match &ended {
+                Ok(verdicts) => verdicts.iter().flat_map(Verdict::violations).collect(),
+                Err(error) => vec![error.clone()],
+            },
+            verdicts: ended.unwrap_or_default(),
+        }
+    }
+}
+
 /// Runs the simulation of `seed`, with the faults of `scenario` or else with random ones.
 pub fn run(seed: u64, scenario: Option<&Scenario>) -> Outcome {
     let trace = Trace::default();
@@ -63,18 +89,15 @@ pub fn run(seed: u64, scenario: Option<&Scenario>) -> Outcome {
         || scenario.is_some_and(|scenario| scenario.name == "size-limit");
     let user = User::default();
     let ended = tracing::subscriber::with_default(subscriber, || {
-        let mut run = Run {
-            cluster: Cluster::start(seed, has_zones, has_ips, &trace, user.clone(), None),
-            user: user.clone(),
-            waiting: faults.clone(),
-            active: Vec::new(),
-            rollout: None,
-            restarts: Vec::new(),
-            disturbances: Vec::new(),
-            skews: BTreeMap::new(),
-            moved: Vec::new(),
-            first_leave: None,
-        };
+        let cluster = Cluster::start(
+            seed,
+            has_zones,
+            has_ips,
+            &trace,
+            user.clone(),
+            Workload::Fleet,
+        );
+        let mut run = Run::new(cluster, &user, &faults);
         run.inject_faults()?;
         let outages = Outages::new(&faults, &run.restarts);
         run.heal(earliest_end(&faults, &outages, run.cluster.now()))?;
@@ -108,8 +131,8 @@ pub fn run(seed: u64, scenario: Option<&Scenario>) -> Outcome {
 }
 
 /// A running simulation.
-struct Run {
-    cluster: Cluster,
+pub(crate) struct Run {
+    pub(crate) cluster: Cluster,
     user: User,
     /// The faults that have not started yet.
     waiting: Vec<Fault>,
@@ -117,7 +140,7 @@ struct Run {
     active: Vec<(Fault, Host)>,
     rollout: Option<Rollout>,
     /// The stops of all rolling restarts so far.
-    restarts: Vec<Fault>,
+    pub(crate) restarts: Vec<Fault>,
     disturbances: Vec<Disturbance>,
     /// The differences of the clocks to the true time, of all ingesters that ever ran.
     skews: BTreeMap<Host, i64>,
@@ -137,8 +160,23 @@ struct Rollout {
 }
 
 impl Run {
+    pub(crate) fn new(cluster: Cluster, user: &User, faults: &[Fault]) -> Self {
+        Self {
+            cluster,
+            user: user.clone(),
+            waiting: faults.to_vec(),
+            active: Vec::new(),
+            rollout: None,
+            restarts: Vec::new(),
+            disturbances: Vec::new(),
+            skews: BTreeMap::new(),
+            moved: Vec::new(),
+            first_leave: None,
+        }
+    }
+
     /// Lets time pass until all faults are over.
-    fn inject_faults(&mut self) -> Result<(), String> {
+    pub(crate) fn inject_faults(&mut self) -> Result<(), String> {
         self.record_skews();
         while !self.waiting.is_empty() || !self.active.is_empty() || self.rollout.is_some() {
             let now = self.cluster.now();
@@ -178,7 +216,7 @@ impl Run {
         }
     }
 
-    fn tick(&mut self) -> Result<(), String> {
+    pub(crate) fn tick(&mut self) -> Result<(), String> {
         self.remove_former_members()?;
         self.cluster.run(TICK)?;
         // A failing disk disturbs until the store is opened again.
@@ -329,7 +367,7 @@ impl Run {
                 });
             }
             Kind::Join => {
-                // An ordinal is used only once, so that each has one clock.
+                // The new ingester never gets the name of one that has left, since the checks know the skew of a clock by that name.
                 cluster.boot(Host::Ingester(self.skews.len()));
                 self.record_skews();
             }

@@ -60,7 +60,7 @@ pub fn run_teams(seed: u64) -> Outcome {
             true,
             &trace,
             user.clone(),
-            Some(workload.clone()),
+            crate::cluster::Workload::Teams(workload.clone()),
         );
         Run {
             cluster,
@@ -71,21 +71,7 @@ pub fn run_teams(seed: u64) -> Outcome {
         }
         .run(&mut faults)
     });
-    let log = trace.log();
-    Outcome {
-        seed,
-        digest: log.digest,
-        n_events: log.n_events,
-        faults,
-        lines: log.lines,
-        n_queries: 0,
-        n_incomplete: 0,
-        violations: match &ended {
-            Ok(verdicts) => verdicts.iter().flat_map(Verdict::violations).collect(),
-            Err(error) => vec![error.clone()],
-        },
-        verdicts: ended.unwrap_or_default(),
-    }
+    Outcome::new(seed, &trace, faults, ended)
 }
 
 /// Each method that lets time pass fails if a process ends.

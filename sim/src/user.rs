@@ -76,7 +76,7 @@ impl Observations {
         self.departures.extend(left);
     }
 
-    fn ingesters(&self) -> Vec<Host> {
+    pub(crate) fn ingesters(&self) -> Vec<Host> {
         let members = self.cluster.members_of(Role::Ingester);
         members
             .filter_map(|member| member.id.parse().ok())

@@ -42,6 +42,8 @@ const MAX_EXCUSED_IN_ARCHIVE: [(&str, u64); 2] = [
     ("archived samples", 7),
     ("samples deleted from the archive", 33),
 ];
+/// The same for the runs with remote write.
+const MAX_EXCUSED_IN_SENDING: [(&str, u64); 1] = [("stored samples", 2)];
 /// The points that the scenarios may add to these percentages with other seeds.
 const MARGIN_OF_OTHER_SEEDS: u64 = 5;
 
@@ -224,6 +226,22 @@ fn the_archive_keeps_what_its_status_has_promised() {
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
     if plan == Plan::DEFAULT {
         for (subject, percent) in MAX_EXCUSED_IN_ARCHIVE {
+            assert!(totals[subject].n_judged > 0, "no run has judged {subject}");
+            assert_eq!(totals[subject].excess(subject, percent), None);
+        }
+    }
+}
+
+#[test]
+fn remote_write_keeps_its_promise() {
+    let plan = Plan::from_env();
+    let (failures, totals) = simulate_all(
+        plan.seeds(plan.n_seeds)
+            .map(|seed| format!("{seed} sending")),
+    );
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    if plan == Plan::DEFAULT {
+        for (subject, percent) in MAX_EXCUSED_IN_SENDING {
             assert!(totals[subject].n_judged > 0, "no run has judged {subject}");
             assert_eq!(totals[subject].excess(subject, percent), None);
         }

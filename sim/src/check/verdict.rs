@@ -35,7 +35,7 @@ impl Verdict {
     }
 
     /// Counts one case for which the guarantee does not hold.
-    pub(super) fn excuse(&mut self) {
+    pub(crate) fn excuse(&mut self) {
         self.n_excused += 1;
     }
 
