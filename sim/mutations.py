@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Applies the mutations of docs/internals/replication/model.py and some of the ruler, the archive and the network to the real code. The simulation must notice each.
+"""Applies the mutations of docs/internals/replication/model.py and some of the ruler, the archive, the network and sending to the real code. The simulation must notice each.
 
     mutations.py [NAME ...]    runs all mutations, or some
     mutations.py --check       only checks that they still fit the code and the model
@@ -193,7 +193,24 @@ OF_ARCHIVE = {
 OF_NETWORK = {
     "only-names": ("late-names", skip("crates/cluster/src/watch.rs", "channels.set_ips(reported.ips())")),
 }
-MUTATIONS = OF_PROTOCOL | OF_RULER | OF_ARCHIVE | OF_NETWORK
+# Each name begins with the point of the promise that it breaks. The fifth allows leaving out a removed target's last rows, but not its end.
+DECIDE = "ingester/src/forward/decide"
+DELIVER = "ingester/src/forward/deliver"
+OF_SENDING = {
+    "1-no-notes": ("sending", instead("ingester/src/forward/arrivals.rs", "time.start() < now - MAX_UNNOTED_AGE", "false")),
+    "1-no-marks": ("sending", skip("ingester/src/forward/queue/pages.rs", "state.marks.add_messages(page.marks, self.host.node.now())")),
+    "1-no-types": ("sending", never("ingester/src/forward/queue/origins.rs", "request.wants_metadata")),
+    "1-no-exemplars": ("sending", instead(f"{DECIDE}/scraped.rs", "one.key.at < progress.next", "false")),
+    "1-other-values": ("sending", instead(f"{DECIDE}/pushed.rs", "Sample { at, value }", "Sample { at, value: value + 1.0 }")),
+    "2-all-wait": ("sending", instead(f"{DECIDE}/plan.rs", "end.unwrap_or(now - NOTICE)", "end.unwrap_or(watermark)")),
+    "3-no-bundles": ("sending", instead(f"{DECIDE}/cursor.rs", "plan.bundles.pop()", "None")),
+    "3-no-wait": ("sending", instead(f"{DECIDE}/cursor.rs", "cursor.until.min(window.complete)", "cursor.until", "{};")),
+    "4-no-journal": ("sending", instead(f"{DECIDE}/pushed.rs", "!own.is_empty()", "false", "|| {}")),
+    "4-no-split": ("sending", instead(f"{DELIVER}/endpoint.rs", "batch.is_divisible()", "false")),
+    "4-no-count": ("sending", skip(f"{DELIVER}/endpoint.rs", "count(&self.metrics.failed, failed)")),
+    "5-no-ends": ("sending", instead(f"{DECIDE}/scraped.rs", "next.at <= header.at", "true")),
+}
+MUTATIONS = OF_PROTOCOL | OF_RULER | OF_ARCHIVE | OF_NETWORK | OF_SENDING
 
 
 def mutated_sources():

@@ -219,7 +219,7 @@ pub fn run(
             .iter()
             .for_each(|archive| archive.start(&mut tasks, membership.discoverers()));
         tasks.spawn_until_stopped("shipping", ship::run(shipping));
-        tasks.spawn("remote write", |stop| forwarding.run(replica, stop));
+        tasks.spawn("remote write", |stop| forwarding.run(stop));
         tasks.spawn_until_stopped("load", refresh);
         tasks.spawn_until_stopped("teams", teams);
         serve::start(&mut tasks, &serving, &membership, listeners.grpc);

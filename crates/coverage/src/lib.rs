@@ -14,7 +14,6 @@
 mod archived;
 mod catch_up;
 mod codec;
-mod forward;
 mod handover;
 mod held;
 mod leave;
@@ -28,7 +27,6 @@ mod transfer_size;
 pub use archived::Archived;
 pub use catch_up::{CatchUp, Check, Holdings, Peers};
 pub use codec::DecodeError;
-pub use forward::{Backlog, Forward, Turn};
 pub use handover::{Handovers, STALLED_AFTER};
 pub use held::{Beginning, Coverage, Lifetime};
 pub use leave::Leave;

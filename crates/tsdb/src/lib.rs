@@ -51,3 +51,4 @@ pub use error::{ErrorKind, RejectReason, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};
 pub use index::{CardinalityStats, LabelCardinality, LabelUsage};
 pub use row::{DictionaryId, Ordinal, RowValues};
+pub use table::merge_replicas;

@@ -16,6 +16,7 @@ use model::{
 
 use crate::row::{DictionaryId, OWN_TIME, Ordinal};
 use gather::{RowMapping, concat_columns};
+pub use slice::merge_replicas;
 pub(crate) use slice::{RowRange, slice, slices};
 
 /// Some rows of a group and some of their columns.

@@ -1,32 +1,24 @@
 //! Tells the queues about pushed samples and exemplars while these are stored.
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
-    sync::{Arc, Weak},
-    time::Duration,
+    sync::Arc,
 };
 
 use coverage::ShardSet;
 use model::{Exemplar, GroupKey, Labels, Millis, TimeRange, Timestamp};
-use parking_lot::Mutex;
 use proto::WriteKind;
-use tsdb::{MAX_AHEAD, PushOutcome, PushedSamples, SampleIndex, SeriesName};
+use tsdb::{MAX_AHEAD, PushOutcome, PushedSamples, SampleIndex};
 
 use super::{
-    Forwarding,
-    journal::{Record, half_open},
-    queue::logged,
+    decide::{Record, half_open, series_hash},
+    queue::{HeldRow, Queue, logged},
+    queues::Forwarding,
 };
 
-/// A sender that takes over reads pushed groups from this long before its position.
-pub(super) const LOOKBACK: Millis = Millis::from_seconds(45);
-/// Samples that are older when they arrive get a record in the position. The rest of the lookback is for slow replicas.
-const MAX_UNRECORDED_AGE: Millis = Millis::from_seconds(35);
+/// Samples that are older when they arrive get a note in the position. The rest of the lookback is for slow replicas.
+const MAX_UNNOTED_AGE: Millis = Millis::from_seconds(35);
 /// Samples that are older when they arrive go into the journal, since the marks of their series may have expired.
 const MAX_MARKED_AGE: Millis = Millis::from_seconds(50 * 60);
-
-/// The groups of the pushes that are being stored, sorted.
-#[derive(Default)]
-pub(super) struct OpenPushes(Mutex<Vec<Weak<Vec<GroupKey>>>>);
 
 /// Who tells which samples of a push go into the journal. All replicas must write the same records, or a new holder repeats or skips samples.
 pub(crate) enum Order {
@@ -50,24 +42,10 @@ pub(crate) struct OpenPush<'a> {
     _open: Arc<Vec<GroupKey>>,
 }
 
-impl OpenPushes {
-    /// Blocks until the queues know of all samples of `group` that are stored now.
-    pub(super) fn wait_for(&self, group: GroupKey) {
-        let has_group = |push: &Weak<Vec<GroupKey>>| {
-            push.upgrade()
-                .is_some_and(|groups| groups.binary_search(&group).is_ok())
-        };
-        let open: Vec<_> = self
-            .0
-            .lock()
-            .iter()
-            .filter(|push| has_group(push))
-            .cloned()
-            .collect();
-        while open.iter().any(|push| push.strong_count() > 0) {
-            std::thread::sleep(Duration::from_micros(200));
-        }
-    }
+/// Writes those of `records` to the journal that `queue` has to send.
+fn record(queue: &Queue, records: &[Record], now: Timestamp) {
+    let wanted = Vec::from_iter(records.iter().filter(|one| queue.state().admit(one, now)));
+    logged(queue.journal().add(&wanted));
 }
 
 impl Forwarding {
@@ -77,14 +55,14 @@ impl Forwarding {
             WriteKind::Accepted | WriteKind::AnyOrder => return Order::Kept,
             WriteKind::AcceptedJournaled | WriteKind::AnyOrderJournaled => return Order::Broken,
             WriteKind::AnyOrderDeclinable => true,
-            WriteKind::Checked => self.storage.db.has_out_of_order_window(),
+            WriteKind::Checked => self.host.storage.db.has_out_of_order_window(),
             // The replica declines a group if it lacks pushes that are newer than the samples.
             WriteKind::Declinable | WriteKind::History => false,
         };
         let mut unknown = ShardSet::EMPTY;
-        if may_be_late && !self.queues.read().is_empty() {
-            let now = self.node.now();
-            let (_, coverage) = self.storage.coverage().current(now);
+        if may_be_late && !self.queues().is_empty() {
+            let now = self.host.node.now();
+            let (_, coverage) = self.host.storage.coverage().current(now);
             unknown = coverage.lacking_pushes(now - MAX_MARKED_AGE..now);
         }
         Order::Judged { unknown }
@@ -96,7 +74,7 @@ impl Forwarding {
         series: &'a [PushedSamples<'a>],
         order: &'a Order,
     ) -> Option<OpenPush<'a>> {
-        if self.queues.read().is_empty() {
+        if self.queues().is_empty() {
             return None;
         }
         let ids = series.iter().map(|one| one.series.id());
@@ -104,18 +82,19 @@ impl Forwarding {
         let mut distinct = groups.clone();
         distinct.sort_unstable();
         distinct.dedup();
-        let distinct = Arc::new(distinct);
-        let mut open = self.open_pushes.0.lock();
-        open.retain(|push| push.strong_count() > 0);
-        open.push(Arc::downgrade(&distinct));
         Some(OpenPush {
             forwarding: self,
             series,
             groups,
             hashes,
             order,
-            _open: distinct,
+            _open: self.host.pushes.begin(distinct),
         })
+    }
+
+    /// Holds the row of `target` for `slot` back while its overflow is written.
+    pub(crate) fn hold_row(&self, target: GroupKey, slot: Timestamp) -> HeldRow {
+        self.host.overflow.begin((target, slot))
     }
 
     /// Stores the exemplars of the row of `group` for `slot`. They must come before the row, with which they are sent.
@@ -128,14 +107,14 @@ impl Forwarding {
         if new.is_empty() {
             return;
         }
-        let stored = self.storage.store_exemplars(new);
-        let mut queues = self.all_queues();
-        queues.retain(|queue| queue.sends_exemplars());
+        let stored = self.host.storage.store_exemplars(new);
+        let mut queues = self.queues();
+        queues.retain(|queue| queue.state().sends_exemplars);
         if !stored.is_empty() && !queues.is_empty() {
-            let now = self.node.now();
+            let now = self.host.node.now();
             let records = [Record::of_exemplars(group, slot, &stored, now)];
             for queue in queues {
-                queue.record(&records, now);
+                record(&queue, &records, now);
             }
         }
     }
@@ -148,7 +127,7 @@ impl OpenPush<'_> {
         outcome: &PushOutcome,
         exemplars: Vec<(Labels, Exemplar)>,
     ) -> BTreeSet<GroupKey> {
-        let now = self.forwarding.node.now();
+        let now = self.forwarding.host.node.now();
         let mut out_of_order: HashSet<_> = outcome.out_of_order.iter().copied().collect();
         out_of_order.extend(self.behind_disk(&outcome.maybe_out_of_order, now));
         let journaled = self.journaled(&out_of_order, &outcome.identical);
@@ -157,52 +136,26 @@ impl OpenPush<'_> {
         });
         let mut by_group: BTreeMap<GroupKey, Vec<_>> = BTreeMap::new();
         for one in exemplars {
-            by_group
-                .entry(GroupKey::for_pushed(&one.0))
-                .or_default()
-                .push(one);
+            let group = GroupKey::for_pushed(&one.0);
+            by_group.entry(group).or_default().push(one);
         }
-        records.extend(
-            by_group
-                .iter()
-                .map(|(group, all)| Record::of_exemplars(*group, now, all, now)),
-        );
-        let accepted = self.accepted_series(outcome);
-        for queue in self.forwarding.all_queues() {
-            for (group, series) in &accepted {
-                queue.shared.lock().learn_arrived(*group, series, now);
+        for (group, all) in by_group {
+            records.push(Record::of_exemplars(group, now, &all, now));
+        }
+        for queue in self.forwarding.queues() {
+            record(&queue, &records, now);
+            let mut is_noted = false;
+            for (&group, &time) in &times {
+                let mut state = queue.state();
+                state.unread.entry(group).or_default().add(half_open(time));
+                is_noted |= time.start() < now - MAX_UNNOTED_AGE
+                    && state.position.add_late(group, time, now);
             }
-            let records = queue.record(&records, now).into_iter();
-            let recorded = records.map(|record| (record.key.group, TimeRange::at(record.key.at)));
-            let mut unread = queue.unread.lock();
-            for (group, time) in recorded.chain(times.iter().map(|(group, time)| (*group, *time))) {
-                unread.add(group, half_open(time));
-            }
-            drop(unread);
-            let mut is_changed = false;
-            for (group, time) in times
-                .iter()
-                .filter(|(_, time)| time.start() < now - MAX_UNRECORDED_AGE)
-            {
-                is_changed |= queue.position.lock().add_late(*group, *time, now);
-            }
-            if is_changed {
+            if is_noted {
                 queue.save();
             }
         }
         journaled
-    }
-
-    /// Returns the hashes of the series without a rejected sample, by group. Overflow is left out, since the rows of its target have its series.
-    fn accepted_series(&self, outcome: &PushOutcome) -> BTreeMap<GroupKey, Vec<u64>> {
-        let rejected: HashSet<_> = outcome.rejected.iter().map(|one| one.series).collect();
-        let mut all: BTreeMap<GroupKey, Vec<u64>> = BTreeMap::new();
-        for (index, one) in self.series.iter().enumerate() {
-            if !matches!(one.series, SeriesName::InGroup(..)) && !rejected.contains(&index) {
-                (all.entry(self.groups[index]).or_default()).push(self.hashes[index]);
-            }
-        }
-        all
     }
 
     /// Returns the groups of which all samples go into the journal.
@@ -217,24 +170,19 @@ impl OpenPush<'_> {
             Order::Kept => return BTreeSet::new(),
             Order::Broken => return all.collect(),
         };
-        let mut groups: BTreeSet<_> = all
-            .filter(|group| unknown.contains(group.shard()))
-            .collect();
+        let mut groups = BTreeSet::from_iter(all.filter(|group| unknown.contains(group.shard())));
         groups.extend(out_of_order.iter().map(|sample| self.groups[sample.series]));
         // A writer repeats a push that another replica has failed to store.
-        let repeated: BTreeSet<_> = identical
+        let repeated = identical
             .iter()
-            .map(|one| (self.groups[one.series], one.at))
-            .collect();
-        for queue in self.forwarding.all_queues() {
-            let has_record = |(group, at): &&(GroupKey, Timestamp)| {
-                let records = logged(queue.journal.read(*group, &half_open(TimeRange::at(*at))));
-                records
-                    .iter()
-                    .flatten()
-                    .any(|one| !one.content.series.is_empty())
-            };
-            groups.extend(repeated.iter().filter(has_record).map(|(group, _)| *group));
+            .map(|one| (self.groups[one.series], one.at));
+        for (group, at) in BTreeSet::from_iter(repeated) {
+            for queue in self.forwarding.queues() {
+                let records = logged(queue.journal().read(group, TimeRange::at(at)));
+                if (records.iter().flatten()).any(|one| !one.content.series.is_empty()) {
+                    groups.insert(group);
+                }
+            }
         }
         groups
     }
@@ -242,43 +190,26 @@ impl OpenPush<'_> {
     /// Returns those of `samples` whose series had a newer one before this push.
     fn behind_disk(&self, samples: &[SampleIndex], now: Timestamp) -> Vec<SampleIndex> {
         let mut by_group: BTreeMap<GroupKey, Vec<SampleIndex>> = BTreeMap::new();
-        for sample in samples
-            .iter()
-            .filter(|sample| sample.at >= now - MAX_MARKED_AGE)
-        {
-            by_group
-                .entry(self.groups[sample.series])
-                .or_default()
-                .push(*sample);
+        for sample in samples.iter().filter(|one| one.at >= now - MAX_MARKED_AGE) {
+            let group = self.groups[sample.series];
+            by_group.entry(group).or_default().push(*sample);
         }
         let mut behind = Vec::new();
         for (group, samples) in by_group {
             let time = TimeRange::at(now + MAX_AHEAD);
             let time = (samples.iter()).fold(time, |time, one| time.union(TimeRange::at(one.at)));
-            let Ok(Some(slice)) = self.forwarding.storage.db.tail(group, time) else {
+            let Ok(Some(slice)) = self.forwarding.host.storage.db.tail(group, time) else {
                 // A repeat is better than a loss.
                 behind.extend(samples);
                 continue;
             };
-            let stored: HashMap<_, _> = (slice.series.iter())
-                .map(|one| (one.labels.fingerprint(), one))
-                .collect();
+            let stored = (slice.series.iter()).map(|one| (series_hash(&one.labels), &one.rows));
+            let stored: HashMap<_, _> = stored.collect();
             for own in samples.chunk_by(|a, b| a.series == b.series) {
                 let pushed = &self.series[own[0].series];
                 let new: HashSet<_> = pushed.values().map(|sample| sample.at).collect();
-                let times = stored
-                    .get(&pushed.series.id().fingerprint)
-                    .into_iter()
-                    .flat_map(|series| {
-                        let at = |(index, row): (usize, u32)| {
-                            series
-                                .times
-                                .get(index)
-                                .copied()
-                                .unwrap_or(slice.rows[row as usize].at)
-                        };
-                        series.rows.iter().enumerate().map(at)
-                    });
+                let rows = stored.get(&self.hashes[own[0].series]).copied();
+                let times = (rows.into_iter().flatten()).map(|row| slice.rows[row as usize].at);
                 let newest = times.filter(|at| !new.contains(at)).max();
                 behind.extend(own.iter().filter(|sample| Some(sample.at) < newest));
             }
@@ -303,6 +234,10 @@ impl OpenPush<'_> {
             *unstored.entry((sample.series, sample.at)).or_default() += 1;
         }
         let mut times: BTreeMap<GroupKey, TimeRange> = BTreeMap::new();
+        let mut add_time = |group, at| {
+            let time = times.entry(group).or_insert(TimeRange::at(at));
+            *time = time.union(TimeRange::at(at));
+        };
         let mut hidden: BTreeMap<(GroupKey, Timestamp), Vec<u64>> = BTreeMap::new();
         for (series, (one, group)) in self.series.iter().zip(&self.groups).enumerate() {
             for at in one.values().map(|sample| sample.at) {
@@ -311,10 +246,13 @@ impl OpenPush<'_> {
                 } else if at < now - MAX_MARKED_AGE || is_hidden(SampleIndex { series, at }) {
                     (hidden.entry((*group, at)).or_default()).push(self.hashes[series]);
                 } else {
-                    let time = times.entry(*group).or_insert(TimeRange::at(at));
-                    *time = time.union(TimeRange::at(at));
+                    add_time(*group, at);
                 }
             }
+        }
+        // The holder may have got a repeated sample only now, when the position has long passed its first arrival here.
+        for one in (outcome.identical.iter()).filter(|one| one.at >= now - MAX_MARKED_AGE) {
+            add_time(self.groups[one.series], one.at);
         }
         let record = |((group, at), series)| Record::of_samples(group, at, series, now);
         (times, hidden.into_iter().map(record).collect())

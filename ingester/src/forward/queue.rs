@@ -1,239 +1,249 @@
-//! The state of a queue that outlasts edits of its settings.
-use std::sync::{
-    Arc, Weak,
-    atomic::{AtomicBool, AtomicU64, Ordering::Relaxed},
+//! The state of a queue that outlasts edits of its settings, and its access to the own disk.
+mod journal;
+mod keys;
+mod listing;
+mod origins;
+mod pages;
+mod read;
+
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, Weak},
 };
 
-use coverage::ShardSet;
-use model::{GroupKey, Millis, Timestamp};
+use coverage::{Coverage, ShardSet, ShardTimes};
+use model::{GroupKey, TimeRange, Timestamp};
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message as _;
 use proto::v1;
 use runtime::Chain;
 use store::{Batch, Store, StoreError};
+use tokio::sync::{Notify, Semaphore};
 use tracing::warn;
 
-use super::{
-    journal::{Journal, Record},
+use self::{
+    journal::Journal,
     keys::{FAMILY, Keys},
-    learning::FORESIGHT,
-    marks::{Marks, next_page},
-    position::{HEAD_START, Position},
-    relatives::Relations,
-    removed::RemovedTargets,
-    shared_series::SharedSeries,
-    unread::Unread,
+    origins::OriginIndex,
 };
-use crate::storage::{Storage, state::StateStore};
+use super::decide::{HEAD_START, Marks, Position, Unread, next_page};
+use crate::{node::Node, storage::Storage, targets::Targets};
 
-/// Exemplars take far more space than samples, so a longer backlog gets no more of them.
-const MAX_EXEMPLAR_BACKLOG: Millis = Millis::from_seconds(2 * 3600);
+/// The target and slot of a row that waits until this value is dropped, since its overflow has earlier samples of its series.
+pub(crate) type HeldRow = Arc<(GroupKey, Timestamp)>;
+
+/// What all queues use of their ingester.
+pub(super) struct Host {
+    pub(super) node: Arc<Node>,
+    pub(super) storage: Arc<Storage>,
+    pub(super) targets: Targets,
+    /// The sorted groups of each push.
+    pub(super) pushes: OpenWrites<Vec<GroupKey>>,
+    pub(super) overflow: OpenWrites<(GroupKey, Timestamp)>,
+    /// Keeps reading and encoding to one core, however far the queues are behind.
+    pub(super) core: Semaphore,
+}
+
+/// Writes that are under way.
+pub(super) struct OpenWrites<T>(pub(super) Mutex<Vec<Weak<T>>>);
 
 /// What the sender of a queue shares with pushes and with calls of other members.
 pub(super) struct Queue {
     pub(super) name: String,
-    pub(super) position: Mutex<Position>,
-    pub(super) marks: Mutex<Marks>,
-    /// The shards that this ingester sends, or is about to send.
-    pub(super) held: Mutex<ShardSet>,
-    pub(super) unread: Mutex<Unread>,
-    pub(super) journal: Journal,
-    pub(super) shared: Mutex<SharedSeries>,
-    /// The earliest time that reachable ingesters have left to send.
-    pub(super) sent_until: Mutex<Timestamp>,
-    /// When and why a request has last failed.
-    pub(super) last_error: Mutex<Option<(Timestamp, String)>>,
-    /// Those of its sender, while one runs.
-    relations: Mutex<Weak<Relations>>,
-    sends_exemplars: AtomicBool,
-    n_dropped_exemplars: AtomicU64,
-    /// Locked while the queue is saved.
-    is_deleted: Mutex<bool>,
-    state: StateStore,
-    store: Arc<dyn Store>,
+    pub(super) host: Arc<Host>,
+    /// Begins the next round early, since another ingester has let go of shards.
+    pub(super) wake: Notify,
     keys: Keys,
+    /// Its holder takes no other lock, and does not use the disk.
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+pub(super) struct State {
+    pub(super) position: Position,
+    pub(super) marks: Marks,
+    /// The shards that this ingester sends.
+    pub(super) held: ShardSet,
+    /// The shards that it has asked the other ingesters for.
+    pub(super) requested: ShardSet,
+    pub(super) unread: BTreeMap<GroupKey, Unread>,
+    /// The times in which each group may have records in the journal.
+    recorded: BTreeMap<GroupKey, TimeRange>,
+    /// The group whose records are being deleted, and the earliest record that it has got meanwhile.
+    added_since_trim: Option<(GroupKey, Timestamp)>,
+    origins: OriginIndex,
+    /// The earliest time that reachable ingesters have left to send.
+    pub(super) sent_until: Timestamp,
+    /// When and why a request has last failed.
+    pub(super) last_error: Option<(Timestamp, String)>,
+    pub(super) sends_exemplars: bool,
+    /// The exemplars that were left out of the journal, until the metrics count them.
+    pub(super) n_dropped_exemplars: u64,
+    is_deleted: bool,
+}
+
+impl<T> OpenWrites<T> {
+    /// The write is open until the result is dropped.
+    pub(super) fn begin(&self, write: T) -> Arc<T> {
+        let write = Arc::new(write);
+        let mut all = self.0.lock();
+        all.retain(|other| other.strong_count() > 0);
+        all.push(Arc::downgrade(&write));
+        write
+    }
+
+    fn find(&self, is_wanted: impl Fn(&T) -> bool) -> Vec<Weak<T>> {
+        let is_wanted = |one: &&Weak<T>| one.upgrade().is_some_and(|write| is_wanted(&write));
+        self.0.lock().iter().filter(is_wanted).cloned().collect()
+    }
 }
 
 impl Queue {
-    /// Returns the held shards whose series were all announced.
-    pub(super) fn introduced(&self) -> ShardSet {
-        let held = self.held.lock().clone();
-        self.shared.lock().introduced.intersection(&held)
-    }
-
-    /// Returns the shards that no other ingester may take: the held ones, and those of borrowed rows.
-    pub(super) fn busy_shards(&self) -> ShardSet {
-        let held = self.held.lock().clone();
-        held.union(&self.shared.lock().families.claimed_shards())
-    }
-
-    /// Returns a held member of each active family.
-    pub(super) fn active_families(&self) -> Vec<GroupKey> {
-        let held = self.held.lock().clone();
-        self.shared.lock().families.active(&held)
-    }
-
-    /// Locks the unread timestamps. Those of the last loan of `group` are removed first if its leader has sent it.
-    pub(super) fn settled_unread(&self, group: GroupKey) -> MutexGuard<'_, Unread> {
-        let receipt = self.unread.lock().receipt(group);
-        let is_sent = |receipt: &u64| self.marks.lock().has_receipt(group, *receipt);
-        let (receipt, mut unread) = (receipt.filter(is_sent), self.unread.lock());
-        if let Some(receipt) = receipt {
-            unread.settle(group, receipt);
-        }
-        unread
-    }
-
-    pub(super) fn relations(&self) -> Option<Arc<Relations>> {
-        self.relations.lock().upgrade()
-    }
-
-    pub(super) fn set_relations(&self, relations: &Arc<Relations>) {
-        *self.relations.lock() = Arc::downgrade(relations);
-    }
-
-    /// Continues at the saved position, or begins `now`.
-    pub(super) fn open(name: &str, storage: &Storage, now: Timestamp) -> Self {
-        let saved = logged(storage.state.queue_position(name)).flatten();
-        let mut position = saved
-            .as_ref()
-            .and_then(Position::of_message)
-            .unwrap_or_else(|| Position::new(now - HEAD_START));
-        position.follow_clock(now);
-        let (store, keys) = (Arc::clone(&storage.snapshots.store), Keys::of(name));
+    /// Continues at the saved position, or begins now. Blocks.
+    pub(super) fn open(name: &str, host: &Arc<Host>) -> Self {
+        let now = host.node.now();
         let queue = Self {
             name: name.to_owned(),
-            sent_until: Mutex::new(position.first_unsent()),
-            shared: Mutex::new(SharedSeries::new(position.first_unsent() + FORESIGHT)),
-            position: Mutex::new(position),
-            marks: Mutex::default(),
-            held: Mutex::default(),
-            unread: Mutex::default(),
-            journal: Journal::new(Arc::clone(&store), keys),
-            last_error: Mutex::default(),
-            relations: Mutex::default(),
-            sends_exemplars: AtomicBool::new(false),
-            n_dropped_exemplars: AtomicU64::new(0),
-            is_deleted: Mutex::new(false),
-            state: storage.state.clone(),
-            store,
-            keys,
+            host: Arc::clone(host),
+            wake: Notify::new(),
+            keys: Keys::of(name),
+            state: Mutex::default(),
         };
+        let saved = logged(host.storage.state.queue_position(name)).flatten();
+        let saved = saved.as_ref().and_then(Position::of_message);
+        let mut position = saved.unwrap_or_else(|| Position::new(now - HEAD_START));
+        position.follow_clock(now);
+        queue.state().sent_until = position.first_unsent();
+        queue.state().position = position;
         logged(queue.load(now));
         queue.save();
         queue
     }
 
     fn load(&self, now: Timestamp) -> Result<(), StoreError> {
-        self.store.create_family(FAMILY)?;
-        for entry in self.store.scan(FAMILY, self.keys.marks())? {
-            let mark = v1::Mark::decode(&*entry?.1);
-            self.marks.lock().add_messages(mark, now);
+        self.store().create_family(FAMILY)?;
+        for entry in self.store().scan(FAMILY, self.keys.marks())? {
+            let mark = Vec::from_iter(v1::Mark::decode(&*entry?.1));
+            self.state().marks.add_messages(mark, now);
         }
-        self.journal.load()
+        self.journal().load()
     }
 
-    /// Writes those of `records` to the journal that the queue has to send, and returns them. Blocks.
-    pub(super) fn record<'a>(&self, records: &'a [Record], now: Timestamp) -> Vec<&'a Record> {
-        let is_far_behind = *self.sent_until.lock() < now - MAX_EXEMPLAR_BACKLOG;
-        let is_wanted = |record: &&Record| {
-            let n_exemplars: usize = record
-                .content
-                .exemplars
-                .iter()
-                .map(|series| series.exemplars.len())
-                .sum();
-            if self.sends_exemplars() && is_far_behind {
-                self.n_dropped_exemplars
-                    .fetch_add(n_exemplars as u64, Relaxed);
-            }
-            n_exemplars == 0 || self.sends_exemplars() && !is_far_behind
-        };
-        let wanted: Vec<_> = records.iter().filter(is_wanted).collect();
-        logged(self.journal.add(wanted.iter().copied()));
-        wanted
+    pub(super) fn state(&self) -> MutexGuard<'_, State> {
+        self.state.lock()
     }
 
-    /// Returns the number of exemplars that were left out of the journal since the last call.
-    pub(super) fn take_dropped_exemplars(&self) -> u64 {
-        self.n_dropped_exemplars.swap(0, Relaxed)
+    fn store(&self) -> &dyn Store {
+        &*self.host.storage.snapshots.store
     }
 
-    pub(super) fn sends_exemplars(&self) -> bool {
-        self.sends_exemplars.load(Relaxed)
+    pub(super) fn journal(&self) -> Journal<'_> {
+        Journal {
+            store: self.store(),
+            keys: self.keys,
+            state: &self.state,
+        }
     }
 
-    pub(super) fn set_sends_exemplars(&self, sends: bool) {
-        self.sends_exemplars.store(sends, Relaxed);
+    /// Runs blocking `work`.
+    pub(super) async fn offload<T: Send + 'static>(
+        self: &Arc<Self>,
+        work: impl FnOnce(&Self) -> T + Send + 'static,
+    ) -> T {
+        let queue = Arc::clone(self);
+        self.host.node.offload().run(move || work(&queue)).await
+    }
+
+    /// Adds the position of another ingester. Returns `None` if it is invalid.
+    pub(super) fn merge(&self, message: &v1::QueuePosition) -> Option<()> {
+        let theirs = Position::of_message(message)?;
+        let now = self.host.node.now();
+        let mut state = self.state();
+        if !state.position.sent.is_empty() && state.position.has_begun_beside(&theirs, now) {
+            state.position.sent = ShardTimes::new();
+            state.marks = Marks::default();
+            state.held = ShardSet::EMPTY;
+        }
+        state.position.merge(&theirs, now);
+        Some(())
+    }
+
+    /// Returns the position, and what this ingester has of the unsent time.
+    pub(super) fn report(&self) -> v1::ExchangeResponse {
+        let now = self.host.node.now();
+        let position = self.state().position.clone();
+        let unsent = position.first_unsent()..Timestamp::MAX;
+        let part = |all: &Coverage| (&all.part(&ShardSet::ALL, unsent.clone())).into();
+        let mut tracker = self.host.storage.coverage();
+        v1::ExchangeResponse {
+            position: Some(position.message(&self.name)),
+            coverage: Some(part(&tracker.current(now).1)),
+            unconfirmed: tracker.unconfirmed(now).map(part),
+            version: tracker.known().cluster_version,
+        }
     }
 
     /// Writes the position, which the next sync makes durable. Blocks.
     pub(super) fn save(&self) {
-        let is_deleted = self.is_deleted.lock();
-        let message = (!*is_deleted).then(|| self.position.lock().message(&self.name));
-        logged(self.state.save_queue_position(&self.name, message.as_ref()));
+        let mut written = None;
+        // A write may overtake that of a newer position, and is then repeated.
+        loop {
+            let state = self.state();
+            let current = (!state.is_deleted).then(|| state.position.message(&self.name));
+            drop(state);
+            if written.as_ref() == Some(&current) {
+                return;
+            }
+            let store = &self.host.storage.state;
+            logged(store.save_queue_position(&self.name, current.as_ref()));
+            written = Some(current);
+        }
     }
 
-    /// Replaces the saved marks. Blocks.
-    pub(super) fn save_marks(&self) {
-        let is_deleted = self.is_deleted.lock();
+    /// Writes the position and the marks. Blocks.
+    pub(super) fn save_all(&self) {
+        self.save();
         let mut batch = Batch::new();
         batch.delete_range(FAMILY, self.keys.marks());
-        let mut next = (!*is_deleted).then_some(GroupKey(0));
+        let mut next = Some(GroupKey(0));
+        if self.state().is_deleted {
+            batch.delete_range(FAMILY, self.keys.journal());
+            next = None;
+        }
         while let Some(first) = next {
-            let page = self.marks.lock().page(&ShardSet::ALL, first);
+            let page = self.state().marks.page(&ShardSet::ALL, first);
             for mark in &page {
-                batch.put(
-                    FAMILY,
-                    self.keys.mark(GroupKey(mark.group)),
-                    mark.encode_to_vec(),
-                );
+                let key = self.keys.mark(GroupKey(mark.group));
+                batch.put(FAMILY, key, mark.encode_to_vec());
             }
             next = next_page(&page);
         }
-        logged(self.store.write(batch));
+        logged(self.store().write(batch));
     }
 
-    /// Removes the queue from the store.
-    pub(super) fn delete(&self) {
-        *self.is_deleted.lock() = true;
-        self.save();
-        self.save_marks();
-        logged(self.journal.clear());
+    /// Removes the queue from the store, or lets it continue where it was. Blocks.
+    pub(super) fn set_deleted(&self, is_deleted: bool) {
+        self.state().is_deleted = is_deleted;
+        self.save_all();
     }
 
-    /// Lets a deleted queue continue where it was.
-    pub(super) fn undelete(&self) {
-        *self.is_deleted.lock() = false;
-        self.save();
-    }
-
-    /// Returns to `now` if the clock was set back. Must be called every second. Returns true if the position has changed.
-    pub(super) fn follow_clock(&self, now: Timestamp) -> bool {
-        self.marks.lock().follow_clock(now);
-        self.position.lock().follow_clock(now)
-    }
-
-    /// Forgets what is no longer needed if everything before `sent_until` was sent. Blocks.
-    pub(super) fn expire(&self, sent_until: Timestamp, removed: &RemovedTargets) {
-        // Settles the loans first, since the marks that expire below contain their receipts.
-        let lent = self.unread.lock().lent_groups();
-        lent.into_iter()
-            .for_each(|group| drop(self.settled_unread(group)));
-        // Without its marks, a record that is still there would be sent again.
-        if logged(self.journal.trim(sent_until)).is_some() {
-            let may_get_rows =
-                |group| removed.has(group) || self.position.lock().noted(group).is_some();
-            self.marks.lock().expire(sent_until, may_get_rows);
+    /// Forgets what is no longer needed, since everything before `sent_until` was sent or skipped. Blocks.
+    pub(super) fn expire(&self, sent_until: Timestamp) {
+        let kept = self.host.storage.db.first_kept()..Timestamp::MAX;
+        let unsent = self.state().position.unsent().within(kept);
+        // Without its mark, a record that is still there would be sent again.
+        if logged(self.journal().trim(sent_until, &unsent)).is_some() {
+            self.state().marks.expire(sent_until);
         }
-        self.shared.lock().expire(sent_until);
+        let mut state = self.state();
+        let oldest = std::mem::replace(&mut state.sent_until, sent_until) - super::decide::MAX_STEP;
+        state.unread.retain(|_, unread| unread.position >= oldest);
     }
 }
 
 pub(super) fn logged<T>(result: Result<T, StoreError>) -> Option<T> {
-    result
-        .inspect_err(
-            |error| warn!(error = %Chain(error), "access to the state of remote write failed"),
-        )
-        .ok()
+    if let Err(error) = &result {
+        warn!(error = %Chain(error), "access to the state of remote write failed");
+    }
+    result.ok()
 }

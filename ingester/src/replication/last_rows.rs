@@ -4,7 +4,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use coverage::{ShardSet, Transfer};
-use futures::future::{BoxFuture, join_all};
+use futures::future::join_all;
 use model::{GroupKey, Millis, NodeId, Outcome, TimeRange, Timestamp};
 use proto::v1::{self, scrapes_client::ScrapesClient};
 use runtime::TracedChannel;
@@ -14,7 +14,6 @@ use tracing::warn;
 use tsdb::{Tsdb, TsdbError};
 
 use super::{Replica, transfer};
-use crate::forward::{LastRows, OtherReplicas};
 
 /// How long another replica may take to name its last slot.
 pub(crate) const ANSWER_TIME: Duration = Duration::from_secs(1);
@@ -34,6 +33,17 @@ pub(crate) fn last_slot(
     Ok(last.map(|row| row.slot))
 }
 
+/// What the other replicas have of a removed target. Of several answers, the greatest counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum LastRows {
+    /// They have no further rows, and will scrape none.
+    None,
+    /// A replica has not answered, or may still scrape a wanted slot.
+    Unknown,
+    /// The rows up to this slot were copied.
+    Copied(Timestamp),
+}
+
 /// The slots that a [`Search`] is for.
 #[derive(Clone, Copy)]
 pub(crate) enum Wanted {
@@ -49,8 +59,6 @@ pub(crate) struct Search {
     /// The last slot that was copied from each replica.
     copied: BTreeMap<NodeId, Timestamp>,
     pause: Duration,
-    /// The only ingesters that are asked, unless all replicas are.
-    among: Option<Vec<NodeId>>,
 }
 
 impl Search {
@@ -60,7 +68,6 @@ impl Search {
             since,
             copied: BTreeMap::new(),
             pause: FIRST_PAUSE,
-            among: None,
         }
     }
 
@@ -85,9 +92,7 @@ impl Search {
         answers.into_iter().max().unwrap_or(LastRows::None)
     }
 
-    /// Lets every replica copy the own rows in `slots`, and note them for its queues. Returns true if all have.
-    ///
-    /// The sender of the shard may be a replica that has missed the removal, or whose note has expired.
+    /// Lets every replica copy the own rows in `slots`, since one may have missed the removal. Returns true if all have.
     pub(crate) async fn share(&self, replica: &Replica, slots: TimeRange) -> bool {
         let group = self.group;
         let last = (replica.storage).with_db(move |db| last_slot(db, group, slots));
@@ -98,7 +103,6 @@ impl Search {
         let Some(others) = self.others(replica) else {
             return false;
         };
-        replica.forwarding.note_late_rows(group, slots).await;
         let request = v1::CopyRowsRequest {
             group: group.0,
             slots: Some(slots.into()),
@@ -125,11 +129,6 @@ impl Search {
         let is_replica = cluster.replicas.rank(self.group.shard(), me).is_some();
         let others = (cluster.replicas.of(self.group.shard()))
             .filter(|other| *other != me && is_replica)
-            .filter(|other| {
-                self.among
-                    .as_ref()
-                    .is_none_or(|nodes| nodes.contains(other))
-            })
             .filter_map(|other| cluster.member(other).cloned());
         Some(others.collect())
     }
@@ -172,32 +171,18 @@ impl Search {
     }
 }
 
-impl OtherReplicas for Replica {
-    fn copy_rows(
-        &self,
-        group: GroupKey,
-        slots: TimeRange,
-        nodes: Vec<NodeId>,
-    ) -> BoxFuture<'_, LastRows> {
-        let mut search = Search::new(group, slots.start());
-        search.among = Some(nodes);
-        Box::pin(async move { search.copy(self, Wanted::Until(slots.end())).await })
-    }
-}
-
 fn client_of(replica: &Replica, member: &v1::Member) -> Option<ScrapesClient<TracedChannel>> {
     let channel = replica.node.components.channels.to(&member.grpc);
     channel.ok().map(ScrapesClient::new)
 }
 
-/// Notes `slots` of `group` for the queues, and copies their rows from `member`.
+/// Copies the rows of `group` in `slots` from `member`.
 pub(crate) async fn take(
     replica: &Replica,
     member: &v1::Member,
     group: GroupKey,
     slots: TimeRange,
 ) -> Result<(), Status> {
-    replica.forwarding.note_late_rows(group, slots).await;
     let rows = Transfer {
         from: NodeId(member.node),
         shards: ShardSet::from_iter([group.shard()]),

@@ -81,10 +81,7 @@ pub(crate) async fn run(
         n_samples += rows.n_samples;
         n_bytes += rows.n_bytes;
     }
-    replica
-        .forwarding
-        .copy_unsent(transfer.from, &transfer.shards)
-        .await?;
+    replica.forwarding.copy_unsent(transfer).await?;
     replica
         .storage
         .coverage()

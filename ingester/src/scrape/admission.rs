@@ -1,6 +1,6 @@
 //! Applies the limits for new series to one scrape.
 use model::{Labels, Timestamp};
-use tsdb::{Ordinal, RelayGroup, SeriesOrdinals};
+use tsdb::{RelayGroup, SeriesOrdinals};
 
 use super::synthetic::is_synthetic;
 use crate::{
@@ -81,16 +81,11 @@ impl<'a> Admission<'a> {
             self.first_error = self.first_error.or(admitted.err());
             admitted.is_ok()
         };
-        let defined = match self.relay {
+        match self.relay {
             Some(relay) => relay.define_admitted(series, admit),
             None if has_limits => db.define_admitted(key, series, admit),
             None => db.define(key, series),
-        };
-        let admitted = (series.iter().zip(&defined.ordinals))
-            .filter(|(_, ordinal)| **ordinal != Ordinal::REJECTED)
-            .map(|(labels, _)| labels);
-        self.scraping.forwarding.learn_scraped(key, admitted);
-        defined
+        }
     }
 
     /// Returns a message for the targets page if series were rejected.

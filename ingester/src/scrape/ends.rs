@@ -14,8 +14,7 @@ use tsdb::{RowValues, Tsdb, TsdbError};
 
 use super::gaps::Gaps;
 use crate::{
-    forward::LastRows,
-    replication::last_rows::{self, Search, Wanted},
+    replication::last_rows::{self, LastRows, Search, Wanted},
     scrape::Scraping,
     storage::state::{PendingEnd, StateStore},
     targets::TargetState,
@@ -58,7 +57,6 @@ impl Ends {
             due: JoinSet::new(),
         };
         for (key, end) in saved {
-            (ends.scraping.forwarding.removed_targets).set(key, Some(end.at));
             ends.follow(key, end, Search::new(key, end.since));
         }
         ends
@@ -215,7 +213,6 @@ async fn after_last_rows(
 }
 
 async fn save(scraping: &Scraping, key: GroupKey, end: Option<PendingEnd>) {
-    (scraping.forwarding.removed_targets).set(key, end.map(|end| end.at));
     let save = move |state: &StateStore| state.save_end(key, end);
     scraping.storage.save("end of a target", save).await;
 }

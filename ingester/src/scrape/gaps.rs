@@ -7,8 +7,7 @@ use model::{GroupKey, TimeRange};
 use tokio::task::JoinSet;
 
 use crate::{
-    forward::LastRows,
-    replication::last_rows::{Search, Wanted},
+    replication::last_rows::{LastRows, Search, Wanted},
     scrape::Scraping,
     storage::state::StateStore,
 };

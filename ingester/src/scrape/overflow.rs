@@ -61,7 +61,7 @@ pub(super) async fn write(
     let overflow = Overflow {
         target: state.key,
         series,
-        _row: scraping.forwarding.open_overflow.hold(state.key, slot),
+        _row: scraping.forwarding.hold_row(state.key, slot),
         _done: done_to,
         _memory: memory,
     };

@@ -29,11 +29,6 @@ impl Slots {
         self.stored == Some(slot)
     }
 
-    /// Returns the slot of the last row.
-    pub(crate) const fn last_row(&self) -> Option<Timestamp> {
-        self.stored
-    }
-
     /// Returns true if a shipped row for `slot` is wanted.
     /// A slot that has passed gets no first row, since receivers rely on the watermark.
     pub(crate) fn accepts(&self, slot: Timestamp) -> bool {

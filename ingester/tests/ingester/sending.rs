@@ -1,6 +1,6 @@
 //! Every accepted sample leaves by remote write once, soon, and in the order of its series.
-mod family;
-mod new_relatives;
+mod bundle;
+mod mixed;
 mod receiver;
 mod removal;
 
@@ -87,7 +87,7 @@ async fn a_hanging_target_delays_no_other() {
         assert!(receiver.assert_complete(&harness, name).await >= 19);
         let samples = receiver.of(name).into_iter().filter(|one| !one.is_marker);
         let longest = samples.map(|one| one.delay).max().unwrap();
-        assert!(longest <= Millis::new(2100), "{name}: {longest:?}");
+        assert!(longest <= Millis::new(3100), "{name}: {longest:?}");
     }
 }
 

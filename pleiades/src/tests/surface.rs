@@ -75,5 +75,10 @@ fn released_calls_and_fields_of_messages_exist() {
             }
         }
     }
+    // Every release goes on without these calls if a member answers that it lacks them.
+    let retired = fs::read_to_string(testdata::own("retired-protocol.txt")).unwrap();
+    for line in retired.lines() {
+        assert!(surface.insert(line.to_owned()), "{line} is not retired");
+    }
     testdata::assert_released("protocol.txt", &surface);
 }

@@ -17,7 +17,7 @@ fn code(text: &str) -> impl Iterator<Item = &str> {
 #[test]
 fn the_files_of_the_walks_define_their_functions() {
     let page = fs::read_to_string(root().join("ARCHITECTURE.md")).unwrap();
-    let (_, walks) = page.split_once("## Four walks").unwrap();
+    let (_, walks) = page.split_once("## Five walks").unwrap();
     let mut n_steps = 0;
     for step in walks.lines().filter(|line| line.ends_with(".rs` |")) {
         let (files, names): (Vec<_>, Vec<_>) = code(step).partition(|code| code.ends_with(".rs"));

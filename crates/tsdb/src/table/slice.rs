@@ -90,6 +90,40 @@ pub(crate) fn slices<'a>(
     Vec::from_iter(slice(group, tables, range, labels))
 }
 
+/// Merges what two replicas have of a group: the better row of each scraped slot, and all pushed samples.
+pub fn merge_replicas(a: GroupSlice, b: GroupSlice) -> GroupSlice {
+    let group = a.group;
+    let mut labels = Vec::new();
+    let mut tables = Vec::new();
+    for (replica, number) in [a, b]
+        .into_iter()
+        .zip(0..)
+        .filter(|(one, _)| !one.rows.is_empty())
+    {
+        let table = tables.push_mut(Table {
+            dictionary: DictionaryId(number),
+            rows: replica.rows,
+            ..Table::default()
+        });
+        for (series, column) in replica.series.into_iter().map(Column::of_series) {
+            let ordinal = Ordinal(labels.len() as u32);
+            table.columns.push(Column { ordinal, ..column });
+            labels.push(series);
+        }
+    }
+    let merged = slice(
+        group,
+        tables,
+        RowRange::Slots(TimeRange::ALL),
+        |_, ordinal| labels.get(ordinal.0 as usize),
+    );
+    merged.unwrap_or(GroupSlice {
+        group,
+        rows: Vec::new(),
+        series: Vec::new(),
+    })
+}
+
 fn scraped_slice<'a>(
     group: GroupKey,
     mut tables: Vec<Table>,

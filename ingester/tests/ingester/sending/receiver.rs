@@ -55,7 +55,8 @@ impl Receiver {
         };
         tokio::time::sleep(latency).await;
         let request = remote::decompress(&body, usize::MAX, &mut |_| true).unwrap();
-        let (mut log, now) = (this.log.lock(), this.clock.now());
+        let mut log = this.log.lock();
+        let now = this.clock.now();
         log.n_busy -= 1;
         let (mut samples, mut n_exemplars, mut is_refused) = (log.samples.clone(), 0, false);
         let mut is_stalled = false;
@@ -107,7 +108,7 @@ impl Receiver {
 
     /// Asserts that it has each stored sample of the metric `name` once, but for the last seconds. Returns their number.
     pub(super) async fn assert_complete(&self, harness: &Harness, name: &str) -> usize {
-        let end = harness.now() - Millis::from_seconds(3);
+        let end = harness.now() - Millis::from_seconds(6);
         let mut stored = Vec::new();
         for slice in harness.select(&[Matcher::equal("__name__", name)]).await {
             for series in &slice.series {

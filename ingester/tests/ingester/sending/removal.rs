@@ -1,4 +1,4 @@
-//! A replica that hears late of the removal of a target goes on scraping it. These rows are sent, too.
+//! A replica that hears late of the removal of a target goes on scraping it. All replicas get these rows, and the receiver gets what one Prometheus would have scraped.
 use model::{Millis, Target};
 use proto::v1::unassignment::Reason;
 
@@ -27,13 +27,19 @@ async fn next_row(replica: &Harness) -> usize {
     n_before
 }
 
-/// Returns for how many seconds a replica stops. `make long-test` makes that more than the 15 minutes in which every removal is noted.
-fn downtime() -> u64 {
-    std::env::var("STOP_SECONDS").map_or(40, |text| text.parse().unwrap())
+/// Asserts that all `replicas` have the same rows, and more than `n_rows`. The receiver must have those before the removal.
+async fn assert_copied(replicas: &[Harness], receiver: &Receiver, n_rows: usize) {
+    let first = replicas[0].values("m").await;
+    assert!(first.len() > n_rows, "{first:?}");
+    for replica in replicas {
+        assert_eq!(replica.values("m").await, first);
+    }
+    assert!(receiver.of("m")[..2].iter().all(|one| !one.is_marker));
 }
 
 #[tokio::test(start_paused = true)]
-async fn rows_that_one_replica_scrapes_after_the_removal_of_their_target_leave_before_its_end() {
+async fn rows_that_one_replica_scrapes_after_the_removal_of_their_target_are_copied_before_its_end()
+{
     // Below 5 s, both replicas scrape. Otherwise, one ships its rows.
     for (interval, n_late) in [(2, 1), (10, 3)] {
         for late in 0..2 {
@@ -49,9 +55,7 @@ async fn rows_that_one_replica_scrapes_after_the_removal_of_their_target_leave_b
             seconds((n_late * interval) as u64).await;
             pair[late].discoverer.unassign(&target, Reason::Removed);
             seconds(3 * interval as u64 + 8).await;
-            for harness in &pair {
-                assert!(receiver.assert_complete(harness, "m").await >= n_before + n_late as usize);
-            }
+            assert_copied(&pair, &receiver, n_before + n_late as usize - 1).await;
             let mut received = receiver.of("m");
             assert!(received.pop().unwrap().is_marker && !received.iter().any(|one| one.is_marker));
             assert_eq!(receiver.log.lock().n_refusals, 0);
@@ -60,8 +64,8 @@ async fn rows_that_one_replica_scrapes_after_the_removal_of_their_target_leave_b
 }
 
 #[tokio::test(start_paused = true)]
-async fn rows_after_a_removal_leave_once_whichever_replica_restarts_meanwhile() {
-    let downtime = downtime();
+async fn rows_after_a_removal_are_copied_whichever_replica_restarts_meanwhile() {
+    let downtime = 40;
     for (late, stopped) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
         let (mut pair, receiver, target) = start::<2>().await;
         pair[1 - late].discoverer.unassign(&target, Reason::Removed);
@@ -73,9 +77,7 @@ async fn rows_after_a_removal_leave_once_whichever_replica_restarts_meanwhile() 
         seconds(25).await;
         pair[late].discoverer.unassign(&target, Reason::Removed);
         seconds(120).await;
-        for harness in &pair {
-            assert!(receiver.assert_complete(harness, "m").await > n_before + 1);
-        }
+        assert_copied(&pair, &receiver, n_before + 1).await;
         let received = receiver.of("m");
         let seen = Vec::from_iter(received.iter().map(|one| (one.at, one.is_marker)));
         assert!(
@@ -87,11 +89,9 @@ async fn rows_after_a_removal_leave_once_whichever_replica_restarts_meanwhile() 
 }
 
 #[tokio::test(start_paused = true)]
-async fn rows_after_a_removal_leave_once_if_the_target_returns_before_they_are_copied() {
+async fn rows_after_a_removal_are_copied_if_the_target_returns_first() {
     for (late, is_stopped) in [(0, false), (1, false), (0, true), (1, true)] {
         let (mut pair, receiver, target) = start::<2>().await;
-        // While the late replica is stopped, newer rows leave before those that only it has.
-        receiver.log.lock().takes_any_order = is_stopped;
         pair[1 - late].discoverer.unassign(&target, Reason::Removed);
         let n_before = next_row(&pair[late]).await;
         seconds(2).await;
@@ -105,18 +105,15 @@ async fn rows_after_a_removal_leave_once_if_the_target_returns_before_they_are_c
             pair[late].start_ingester();
             seconds(45).await;
         }
-        for harness in &pair {
-            assert!(receiver.assert_complete(harness, "m").await > n_before + 2);
-        }
+        assert_copied(&pair, &receiver, n_before + 2).await;
         assert_eq!(receiver.log.lock().n_refusals, 0);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn rows_after_a_removal_leave_once_if_a_third_replica_has_missed_it() {
+async fn rows_after_a_removal_are_copied_if_a_third_replica_has_missed_it() {
     for (late, away) in [(0, 1), (1, 2), (2, 0)] {
         let (mut all, receiver, target) = start::<3>().await;
-        receiver.log.lock().takes_any_order = true;
         all[away].stop_ingester().await;
         (all[3 - late - away].discoverer).unassign(&target, Reason::Removed);
         let n_before = next_row(&all[late]).await;
@@ -128,52 +125,6 @@ async fn rows_after_a_removal_leave_once_if_a_third_replica_has_missed_it() {
         }
         all[late].start_ingester();
         seconds(90).await;
-        for harness in &all {
-            assert!(receiver.assert_complete(harness, "m").await > n_before + 2);
-        }
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn rows_after_a_removal_keep_their_order_if_a_third_replica_returns_and_scrapes_on() {
-    for (late, away) in [(0, 1), (0, 2), (1, 0), (1, 2), (2, 0), (2, 1)] {
-        let (mut all, receiver, target) = start::<3>().await;
-        all[away].stop_ingester().await;
-        (all[3 - late - away].discoverer).unassign(&target, Reason::Removed);
-        let n_before = next_row(&all[late]).await;
-        all[late].discoverer.unassign(&target, Reason::Removed);
-        all[away].start_ingester();
-        seconds(45).await;
-        all[away].discoverer.unassign(&target, Reason::Removed);
-        seconds(90).await;
-        for harness in &all {
-            assert!(receiver.assert_complete(harness, "m").await > n_before + 2);
-        }
-        assert_eq!(
-            receiver.log.lock().n_refusals,
-            0,
-            "late {late}, away {away}"
-        );
-    }
-}
-
-#[tokio::test(start_paused = true)]
-async fn rows_after_a_removal_leave_in_order_if_the_sender_is_killed_as_their_replica_returns() {
-    for late in 0..2 {
-        let (mut pair, receiver, target) = start::<2>().await;
-        receiver.log.lock().ignores_repeats = true;
-        pair[1 - late].discoverer.unassign(&target, Reason::Removed);
-        let n_before = next_row(&pair[late]).await;
-        pair[late].stop_ingester().await;
-        seconds(downtime()).await;
-        pair[1 - late].kill_ingester().await;
-        pair[late].start_ingester();
-        seconds(45).await;
-        pair[late].discoverer.unassign(&target, Reason::Removed);
-        pair[1 - late].start_ingester();
-        seconds(60).await;
-        for harness in &pair {
-            assert!(receiver.assert_complete(harness, "m").await > n_before + 2);
-        }
+        assert_copied(&all, &receiver, n_before + 2).await;
     }
 }

@@ -1,13 +1,29 @@
 //! Reads groups a short time after the other, for callers that follow what is written.
-use std::collections::BTreeSet;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Range,
+};
 
-use model::{GroupKey, GroupSlice, Outcome, RowHeader, Shard, TimeRange};
+use model::{GroupKey, GroupSlice, Labels, Outcome, RowHeader, Shard, TimeRange, Timestamp};
 
 use crate::{
-    db::{MAX_SLOT_DISTANCE, Tsdb, read::store_reader::ReadPurpose},
+    db::{
+        MAX_SLOT_DISTANCE, Tsdb,
+        read::{cursor::Part, select::GroupSelection, store_reader::ReadPurpose},
+    },
     error::TsdbError,
+    keys::FamilyKind,
+    row::DictionaryId,
     table::RowRange,
 };
+
+/// A dictionary with its group.
+type DictionaryKey = (GroupKey, DictionaryId);
+/// Gets some series of a dictionary, and the slots in which they have samples.
+type SeriesVisitor<'v> = dyn FnMut(DictionaryKey, TimeRange, &mut dyn Iterator<Item = Labels>) + 'v;
+
+/// The number of label sets that are copied under the lock of their group.
+const LABELS_AT_ONCE: usize = 4096;
 
 impl Tsdb {
     /// Returns the groups that may have rows in `slots`, of each shard that `is_wanted`.
@@ -23,6 +39,78 @@ impl Tsdb {
             .reader(ReadPurpose::Maintenance)
             .group_days(is_wanted, slots)?;
         Ok(days.into_iter().map(|(group, _)| group).collect())
+    }
+
+    /// Returns the dictionaries in memory with their numbers of series, which only grow.
+    pub fn dictionaries(&self) -> Vec<(DictionaryKey, usize)> {
+        let mut groups = Vec::from_iter(self.head.groups.read().keys().copied());
+        groups.extend(self.head.pushed_groups.read().keys());
+        let mut all = Vec::with_capacity(groups.len());
+        for group in groups {
+            self.head
+                .for_each_dictionary(group, |one| all.push(((group, one.id), one.len())));
+        }
+        all
+    }
+
+    /// Iterates over the series with `ordinals` of one of the [`Self::dictionaries`], as long as that is in memory.
+    pub fn dictionary_series(
+        &self,
+        (group, id): DictionaryKey,
+        ordinals: Range<usize>,
+    ) -> impl Iterator<Item = Labels> {
+        ordinals
+            .clone()
+            .step_by(LABELS_AT_ONCE)
+            .flat_map(move |first| {
+                let wanted = (first as u32..ordinals.end as u32)
+                    .take(LABELS_AT_ONCE)
+                    .collect();
+                let mut found = Vec::new();
+                self.head.for_each_dictionary(group, |dictionary| {
+                    if dictionary.id == id {
+                        found = dictionary.labels_of(&wanted, None);
+                    }
+                });
+                found.into_iter().map(|(_, labels)| labels)
+            })
+    }
+
+    /// Calls `visit` for the series that have flushed samples from `since` on, day by day. It reads no samples.
+    ///
+    /// # Errors
+    /// An error of the store.
+    pub fn stored_series(
+        &self,
+        since: Timestamp,
+        visit: &mut SeriesVisitor<'_>,
+    ) -> Result<(), TsdbError> {
+        let reader = self.reader(ReadPurpose::Maintenance);
+        let range = TimeRange::between(since, Timestamp::MAX);
+        for (group, day) in reader.group_days(|_| true, range)? {
+            let Some(slots) = FamilyKind::Blocks.range(day).intersection(range) else {
+                continue;
+            };
+            let shelf = self.families.volumes.shelf();
+            let mut dictionaries = BTreeMap::new();
+            for part in reader.cursor(group, RowRange::Slots(slots)).parts(&shelf) {
+                if let Part::Stored(block) = part? {
+                    let id = block.id.dictionary;
+                    let new = (block.head.slots(), GroupSelection::new());
+                    let (time, series) = dictionaries.entry(id).or_insert(new);
+                    *time = time.union(block.head.slots());
+                    *series.entry(id).or_default() |= block.ordinals();
+                }
+            }
+            for (id, (time, series)) in dictionaries {
+                visit(
+                    (group, id),
+                    time,
+                    &mut reader.series_labels(group, &series, slots)?.into_sets(),
+                );
+            }
+        }
+        Ok(())
     }
 
     /// Returns the headers of the rows of a scraped `group` in `slots`, ascending by slot. A slot may occur twice.

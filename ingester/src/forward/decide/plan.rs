@@ -1,0 +1,126 @@
+//! Chooses the time that the next round sends of each shard, and the ingesters from which it reads.
+use std::collections::BTreeMap;
+
+use coverage::{ShardSet, ShardTimes};
+use model::{GroupKey, Millis, NodeId, Shard, Timestamp};
+
+use super::{Bundle, View, first_times};
+
+/// The longest time range of a round.
+pub(crate) const MAX_STEP: Millis = Millis::from_seconds(15 * 60);
+/// How far any shard may be ahead of the slowest one. Prometheus refuses samples that are an hour older than its newest.
+pub(crate) const MAX_LEAD: Millis = Millis::from_seconds(30 * 60);
+/// Samples leave at this age at the earliest. By then, a target that has begun to share their series has shown its origins.
+const NOTICE: Millis = Millis::from_seconds(1);
+
+/// The work of one round.
+#[derive(Default)]
+pub(crate) struct Plan {
+    /// The shards that this ingester should hold.
+    pub(crate) turn: ShardSet,
+    pub(crate) bundles: Vec<Bundle>,
+    /// A shard without a window has to wait.
+    pub(crate) windows: Vec<Window>,
+    /// The earliest time that any ingester has left to send.
+    pub(crate) first: Timestamp,
+    /// Whether the round leaves a backlog that the next one could send at once.
+    pub(crate) is_behind: bool,
+}
+
+/// The time that a round sends of some shards.
+pub(crate) struct Window {
+    pub(crate) shards: ShardSet,
+    /// The ingesters that together have all its samples.
+    pub(crate) sources: Vec<NodeId>,
+    /// The position of the shards.
+    pub(crate) start: Timestamp,
+    pub(crate) end: Timestamp,
+    /// The sources have all rows before this time, and will get no more of them.
+    pub(crate) complete: Timestamp,
+    /// Whether the unsent time is interrupted, since some of it was skipped. Bundles then keep no order.
+    pub(crate) is_cut: bool,
+}
+
+impl Plan {
+    /// Positions are multiples of `period` where possible, which keeps their encoding small.
+    pub(crate) fn new(view: &View<'_>, period: Millis) -> Self {
+        let now = view.wanted.end;
+        let mut nodes = Vec::from_iter(view.answers.keys().copied());
+        let watermark_of = |node: &NodeId| view.answers[node].watermark;
+        let silent = view.lacking(&nodes);
+        let mut unsent = ShardTimes::of(ShardSet::ALL, view.wanted.clone()).difference(view.sent);
+        if view.skips_silent {
+            unsent = unsent.difference(&silent);
+        }
+        let mut plan = Self::default();
+        (plan.turn, plan.bundles) = view.turn(&unsent);
+        plan.first = unsent.pieces().next().map_or(now, |(time, _)| time.start);
+        let mut lead = (plan.first + MAX_LEAD).floor(period);
+        if nodes.iter().any(|node| watermark_of(node) <= lead) {
+            // The slowest shard waits for a target, not for the receiver.
+            lead = Timestamp::MAX;
+        }
+        let mut left = plan.turn.difference(&unsent.intersection(&silent).shards());
+        nodes.retain(|node| *node != view.me && view.origins.contains_key(node));
+        nodes.insert(0, view.me);
+        for sources in nodes.chunks(1).chain([&nodes[..]]) {
+            let lacking = view.lacking(sources).intersection(&unsent);
+            let mut shards = left.clone();
+            if sources != nodes {
+                shards = shards.difference(&lacking.shards());
+            }
+            left = left.difference(&shards);
+            let watermark = sources.iter().map(watermark_of).fold(now, Timestamp::min);
+            let readable = unsent.difference(&lacking);
+            for (start, shards) in first_times(&unsent, shards) {
+                let step_end = (start + MAX_STEP).floor(period).min(lead);
+                let end = Some(step_end).filter(|end| *end < watermark);
+                let later = ShardTimes::of(shards.clone(), start..Timestamp::MAX);
+                for (limit, shards) in first_times(&later.difference(&readable), shards) {
+                    if limit > start {
+                        plan.is_behind |= end.is_some() || limit < watermark;
+                        plan.windows.push(Window {
+                            shards,
+                            sources: sources.to_vec(),
+                            start,
+                            end: end.unwrap_or(now - NOTICE).min(limit),
+                            complete: watermark.min(now - NOTICE).min(limit),
+                            is_cut: limit < now,
+                        });
+                    }
+                }
+            }
+        }
+        plan
+    }
+
+    pub(crate) fn window(&self, group: GroupKey) -> Option<&Window> {
+        let mut all = self.windows.iter();
+        all.find(|window| window.shards.contains(group.shard()))
+    }
+
+    /// Returns what the position gains by the round. `unfinished` has the shards with unsent samples, by the time of these.
+    pub(crate) fn sent(
+        &self,
+        unfinished: BTreeMap<Timestamp, Vec<Shard>>,
+        period: Millis,
+    ) -> ShardTimes {
+        let mut sent = ShardTimes::new();
+        for window in &self.windows {
+            let end = window.end.min(window.complete);
+            let end = if window.is_cut {
+                end
+            } else {
+                end.floor(period)
+            };
+            sent.insert(&window.shards, window.start..end);
+        }
+        for (since, shards) in unfinished {
+            sent.remove(&shards.into_iter().collect(), since..Timestamp::MAX);
+        }
+        sent
+    }
+}
+
+#[cfg(test)]
+mod tests;

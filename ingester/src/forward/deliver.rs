@@ -1,0 +1,22 @@
+//! Brings excerpts to a receiver, and marks what it has answered.
+//!
+//! ```text
+//! excerpts -> packer: batches by series -> lanes -> endpoint
+//! ```
+mod batch;
+mod endpoint;
+mod lanes;
+mod metadata;
+mod metrics;
+mod packer;
+mod settings;
+
+pub(crate) use self::{
+    batch::EXEMPLARS,
+    endpoint::Endpoint,
+    lanes::{Effort, Lanes},
+    metadata::send_metadata,
+    metrics::ForwardMetrics,
+    packer::Packer,
+    settings::QueueSettings,
+};

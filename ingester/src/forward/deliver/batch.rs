@@ -1,0 +1,149 @@
+//! The content of one request.
+use std::ops::Range;
+
+use bytes::Bytes;
+use model::Timestamp;
+use remote::{Encoder, Entry};
+
+/// A request ends at this size, whatever the number of its samples.
+const MAX_BYTES: usize = 8 << 20;
+
+/// The numbers of floats, histograms, exemplars and metadata.
+pub(crate) type Counts = [u64; 4];
+pub(crate) const HISTOGRAMS: usize = 1;
+pub(crate) const EXEMPLARS: usize = 2;
+pub(crate) const METADATA: usize = 3;
+
+/// A request under construction.
+pub(crate) struct BatchBuilder {
+    encoder: Encoder,
+    batch: Batch,
+    last_row: u64,
+}
+
+/// A request.
+#[derive(Default)]
+pub(crate) struct Batch {
+    pub(crate) body: Bytes,
+    pub(crate) counts: Counts,
+    /// The time of the newest sample.
+    pub(crate) newest: Option<Timestamp>,
+    /// Whether the receiver may have whole rows of it already, as after a crash.
+    pub(crate) may_repeat: bool,
+    entries: Vec<Span>,
+}
+
+/// An entry of a request.
+struct Span {
+    /// Where it ends in the decompressed body.
+    end: u32,
+    n_exemplars: u32,
+    /// The index of its sample in [`Counts`], if it has one.
+    kind: Option<u8>,
+    begins_row: bool,
+}
+
+/// A request of version 1, of which any consecutive entries are a request, too.
+pub(crate) struct Divided<'a> {
+    batch: &'a Batch,
+    message: Vec<u8>,
+}
+
+impl BatchBuilder {
+    pub(crate) fn new(encoder: Encoder) -> Self {
+        Self {
+            encoder,
+            batch: Batch::default(),
+            last_row: 0,
+        }
+    }
+
+    /// Appends `entry`, with its sample if it `has_sample`. Entries with the same number `row` have different series.
+    pub(crate) fn add(&mut self, entry: &Entry<'_>, has_sample: bool, row: u64) {
+        if has_sample {
+            self.encoder.add(entry);
+        } else {
+            self.encoder.add_exemplars(entry);
+        }
+        let span = Span {
+            end: self.encoder.n_bytes() as u32,
+            n_exemplars: entry.exemplars.len() as u32,
+            kind: has_sample.then_some(u8::from(entry.histogram.is_some())),
+            begins_row: std::mem::replace(&mut self.last_row, row) != row,
+        };
+        span.count(&mut self.batch.counts);
+        self.batch.entries.push(span);
+        self.batch.newest = self.batch.newest.max(Some(entry.sample.at));
+    }
+
+    pub(crate) fn is_full(&self, max_entries: usize) -> bool {
+        self.batch.entries.len() >= max_entries || self.encoder.n_bytes() >= MAX_BYTES
+    }
+
+    /// Returns the request unless it is empty, and begins the next one.
+    pub(crate) fn take(&mut self) -> Option<Batch> {
+        (!self.batch.entries.is_empty()).then(|| Batch {
+            body: self.encoder.take().into(),
+            ..std::mem::take(&mut self.batch)
+        })
+    }
+}
+
+impl Span {
+    fn count(&self, counts: &mut Counts) {
+        if let Some(kind) = self.kind {
+            counts[usize::from(kind)] += 1;
+        }
+        counts[EXEMPLARS] += u64::from(self.n_exemplars);
+    }
+}
+
+impl Batch {
+    /// Returns a request that is not divided if it is refused.
+    pub(crate) fn of(body: Vec<u8>, counts: Counts) -> Self {
+        Self {
+            body: body.into(),
+            counts,
+            ..Self::default()
+        }
+    }
+
+    pub(crate) const fn is_divisible(&self) -> bool {
+        self.entries.len() > 1
+    }
+
+    pub(crate) fn divide(&self) -> Divided<'_> {
+        let message = remote::decompress(&self.body, usize::MAX, &mut |_| true);
+        Divided {
+            batch: self,
+            message: message.expect("it was compressed here"),
+        }
+    }
+}
+
+impl Divided<'_> {
+    /// Returns the entries of each row.
+    pub(crate) fn rows(&self) -> Vec<Range<usize>> {
+        let mut start = 0;
+        let rows = self.batch.entries.chunk_by(|_, next| !next.begins_row);
+        let range = |row: &[Span]| {
+            start += row.len();
+            start - row.len()..start
+        };
+        rows.map(range).collect()
+    }
+
+    pub(crate) fn request(&self, entries: Range<usize>) -> Batch {
+        let spans = &self.batch.entries;
+        let offset = |index: usize| spans[..index].last().map_or(0, |span| span.end as usize);
+        let message = &self.message[offset(entries.start)..offset(entries.end)];
+        let mut counts = Counts::default();
+        spans[entries]
+            .iter()
+            .for_each(|span| span.count(&mut counts));
+        Batch {
+            newest: self.batch.newest,
+            ..Batch::of(remote::compress(message), counts)
+        }
+    }
+}

@@ -1,0 +1,105 @@
+//! The origins of the groups that this ingester stores, from which all ingesters derive the bundles. All methods block.
+use std::collections::{BTreeMap, BTreeSet};
+
+use model::{GroupKey, Labels, MAX_END_DELAY, TimeRange};
+use prost::Message as _;
+use proto::v1;
+use tsdb::{DictionaryId, TsdbError};
+use xxhash_rust::xxh3::xxh3_64;
+
+use super::Queue;
+use crate::{
+    forward::decide::{MAX_LEAD, MAX_STEP, origin},
+    storage::metadata::to_message,
+};
+
+#[derive(Default)]
+pub(super) struct OriginIndex {
+    dictionaries: BTreeMap<(GroupKey, DictionaryId), Origins>,
+    /// Whether it has the backlog of the previous process.
+    is_loaded: bool,
+}
+
+/// The origins of the series of one dictionary.
+struct Origins {
+    all: BTreeSet<u64>,
+    /// The number of its series that were looked at in memory.
+    n_series: usize,
+    /// When the dictionary was in use.
+    time: TimeRange,
+}
+
+impl OriginIndex {
+    fn touch(&mut self, key: (GroupKey, DictionaryId), time: TimeRange) -> &mut Origins {
+        let new = Origins {
+            all: BTreeSet::new(),
+            n_series: 0,
+            time,
+        };
+        let entry = self.dictionaries.entry(key).or_insert(new);
+        entry.time = entry.time.union(time);
+        entry
+    }
+}
+
+impl Queue {
+    /// Finds the origins of the unsent series that are only on disk, once in each process.
+    pub(crate) fn load_origins(&self) -> Result<(), TsdbError> {
+        if !self.state().origins.is_loaded {
+            let since = self.state().sent_until - MAX_END_DELAY;
+            let mut add = |key, time, series: &mut dyn Iterator<Item = Labels>| {
+                let new = BTreeSet::from_iter(series.map(|labels| origin(&labels)));
+                self.state().origins.touch(key, time).all.extend(new);
+            };
+            self.host.storage.db.stored_series(since, &mut add)?;
+            self.state().origins.is_loaded = true;
+        }
+        Ok(())
+    }
+
+    /// Adds the origins of the series that have appeared in memory since the last call.
+    pub(crate) fn update_origins(&self) {
+        let now = TimeRange::at(self.host.node.now());
+        let db = &self.host.storage.db;
+        for (key, n_series) in db.dictionaries() {
+            let n_known = self.state().origins.touch(key, now).n_series;
+            if n_known < n_series {
+                let new = db.dictionary_series(key, n_known..n_series);
+                let new = BTreeSet::from_iter(new.map(|labels| origin(&labels)));
+                let mut state = self.state();
+                let entry = state.origins.touch(key, now);
+                entry.all.extend(new);
+                entry.n_series = n_series;
+            }
+        }
+    }
+
+    /// Returns the origins that the next rounds may meet, once they are loaded. If the caller knows them, the answer has only their digest.
+    pub(crate) fn origins(&self, request: &v1::OriginsRequest) -> Option<v1::Origins> {
+        self.update_origins();
+        let mut answer = v1::Origins::default();
+        let mut state = Some(self.state()).filter(|state| state.origins.is_loaded)?;
+        let since = state.sent_until.max(state.position.first_unsent());
+        let all = &mut state.origins.dictionaries;
+        all.retain(|_, entry| entry.time.end() + MAX_END_DELAY >= since);
+        for ((GroupKey(group), _), entry) in all {
+            if entry.time.start() <= since + MAX_LEAD + MAX_STEP {
+                let origins = entry.all.iter().copied().collect();
+                answer.groups.push(v1::GroupOrigins {
+                    group: *group,
+                    origins,
+                });
+            }
+        }
+        drop(state);
+        if request.wants_metadata {
+            let all = self.host.targets.metadata_store().pushed();
+            answer.metadata = all.iter().map(to_message).collect();
+        }
+        let digest = xxh3_64(&answer.encode_to_vec());
+        if digest == request.known_digest {
+            answer = v1::Origins::default();
+        }
+        Some(v1::Origins { digest, ..answer })
+    }
+}

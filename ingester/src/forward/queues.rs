@@ -1,0 +1,193 @@
+//! Opens and closes the queues of the configuration, and runs a sender for each.
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use coverage::Transfer;
+use futures::future::join_all;
+use model::Millis;
+use proto::v1;
+use runtime::TaskError;
+use tokio::{
+    sync::{Semaphore, watch},
+    time::Instant,
+};
+use tokio_util::{sync::CancellationToken, task::AbortOnDropHandle};
+use tonic::{Code, Status};
+use tracing::{Instrument as _, info_span, warn};
+
+use super::{
+    decide::closed,
+    deliver::{Endpoint, ForwardMetrics, QueueSettings},
+    queue::{Host, OpenWrites, Queue},
+    sender::{self, Peers},
+};
+use crate::{node::Node, storage::Storage, targets::Targets};
+
+/// How long a sender that is stopped may take to finish its requests, so that nothing is repeated.
+const GRACE: Duration = Duration::from_secs(6);
+/// For how long the failure of a request is reported.
+const ERROR_LIFETIME: Millis = Millis::from_seconds(60);
+/// A queue that returns within this time continues where it was removed.
+const KEPT_AFTER_REMOVAL: Duration = Duration::from_secs(300);
+
+/// The queues of an ingester.
+pub(crate) struct Forwarding {
+    pub(super) host: Arc<Host>,
+    metrics: ForwardMetrics,
+    /// Whether no queue is opened. Saved positions stay as they are.
+    is_held: bool,
+    queues: watch::Sender<Queues>,
+    pub(super) stopping: CancellationToken,
+    stopped: CancellationToken,
+}
+
+#[derive(Default)]
+struct Queues {
+    configured: BTreeMap<String, (QueueSettings, Arc<Queue>)>,
+    /// The queues that reloads have removed, with the times of those.
+    removed: BTreeMap<String, (Instant, Arc<Queue>)>,
+}
+
+/// The task of a sender.
+type Running = (Arc<Endpoint>, AbortOnDropHandle<()>);
+
+impl Forwarding {
+    pub(crate) fn new(
+        node: &Arc<Node>,
+        storage: &Arc<Storage>,
+        targets: &Targets,
+        metrics: ForwardMetrics,
+        is_held: bool,
+    ) -> Arc<Self> {
+        Arc::new(Self {
+            host: Arc::new(Host {
+                node: Arc::clone(node),
+                storage: Arc::clone(storage),
+                targets: targets.clone(),
+                pushes: OpenWrites(Default::default()),
+                overflow: OpenWrites(Default::default()),
+                core: Semaphore::new(1),
+            }),
+            metrics,
+            is_held,
+            queues: watch::Sender::default(),
+            stopping: CancellationToken::new(),
+            stopped: CancellationToken::new(),
+        })
+    }
+
+    pub(super) fn queues(&self) -> Vec<Arc<Queue>> {
+        let all = self.queues.borrow();
+        Vec::from_iter(all.configured.values().map(|(_, queue)| Arc::clone(queue)))
+    }
+
+    /// Applies `config`. Queues that keep their names keep their positions. Reads and writes a few keys of the store.
+    pub(crate) fn configure(&self, config: &config::Config) {
+        let wanted = QueueSettings::of(config);
+        if self.is_held {
+            for name in wanted.keys() {
+                warn!(
+                    remote_name = name,
+                    "remote write is held back by --shadow; --shadow.remote-write lets it send"
+                );
+            }
+            return;
+        }
+        self.queues.send_modify(|all| {
+            let mut before = std::mem::take(&mut all.configured);
+            (all.removed).retain(|_, (at, _)| at.elapsed() < KEPT_AFTER_REMOVAL);
+            for (name, settings) in wanted {
+                let returned = all.removed.remove(&name).map(|(_, queue)| queue);
+                let returned = returned.inspect(|queue| queue.set_deleted(false));
+                let known = before.remove(&name).map(|(_, queue)| queue).or(returned);
+                let queue = known.unwrap_or_else(|| Arc::new(Queue::open(&name, &self.host)));
+                queue.state().sends_exemplars = settings.remote.send_exemplars;
+                all.configured.insert(name, (settings, queue));
+            }
+            for (name, (_, queue)) in before {
+                queue.set_deleted(true);
+                all.removed.insert(name, (Instant::now(), queue));
+            }
+        });
+    }
+
+    pub(crate) fn status(&self) -> Vec<v1::QueueStatus> {
+        let recently = self.host.node.now() - ERROR_LIFETIME;
+        let status = |(settings, queue): &(QueueSettings, Arc<Queue>)| {
+            let state = queue.state();
+            let error = state.last_error.clone().filter(|(at, _)| *at > recently);
+            v1::QueueStatus {
+                name: queue.name.clone(),
+                url: fetch::without_password(&settings.remote.url),
+                sent_until_millis: state.sent_until.as_millis(),
+                error: error.unwrap_or_default().1,
+            }
+        };
+        Vec::from_iter(self.queues.borrow().configured.values().map(status))
+    }
+
+    /// Copies the notes and unsent records for a `transfer`. Repair needs them before it closes a hole, since the rows do not show them.
+    pub(crate) async fn copy_unsent(&self, transfer: &Transfer) -> Result<(), Status> {
+        let slots = closed(transfer.range.clone());
+        for queue in self.queues() {
+            let peers = Peers(&queue);
+            match peers
+                .get_pages(transfer.from, &transfer.shards, slots)
+                .await
+            {
+                Err(status) if status.code() != Code::NotFound => return Err(status),
+                _ => {}
+            }
+        }
+        Ok(())
+    }
+
+    /// Runs a sender for each queue until `stop`, or until [`Self::stop`].
+    pub(crate) async fn run(self: Arc<Self>, stop: CancellationToken) -> Result<(), TaskError> {
+        let stopped = self.stopped.clone().drop_guard();
+        let mut changes = self.queues.subscribe();
+        let mut running = BTreeMap::<String, Running>::new();
+        loop {
+            let wanted = changes.borrow_and_update().configured.clone();
+            let outdated = running.extract_if(.., |name, (endpoint, _)| {
+                wanted.get(name).map(|one| &one.0) != Some(&endpoint.settings)
+            });
+            join_all(Vec::from_iter(outdated.map(|(_, one)| self.finish(one)))).await;
+            for (name, (settings, queue)) in wanted {
+                running.entry(name).or_insert_with(|| {
+                    let span = info_span!("remote write", remote_name = queue.name);
+                    let endpoint = Arc::new(Endpoint::new(queue, settings, &self.metrics));
+                    let task = tokio::spawn(sender::run(Arc::clone(&endpoint)).instrument(span));
+                    (endpoint, AbortOnDropHandle::new(task))
+                });
+            }
+            tokio::select! {
+                biased;
+                () = stop.cancelled() => break,
+                () = self.stopping.cancelled() => break,
+                _ = changes.changed() => {}
+            }
+        }
+        join_all(running.into_values().map(|one| self.finish(one))).await;
+        let hand_over = |queue| async move { Peers(&queue).hand_over().await };
+        join_all(self.queues().into_iter().map(hand_over)).await;
+        drop(stopped);
+        stop.cancelled().await;
+        Ok(())
+    }
+
+    async fn finish(&self, (endpoint, mut task): Running) {
+        endpoint.stop.cancel();
+        if tokio::time::timeout(GRACE, &mut task).await.is_err() {
+            task.abort();
+            // Dropping the task adds its last marks.
+            let _ = task.await;
+        }
+        self.metrics.remove(&endpoint.metrics);
+    }
+
+    /// Returns when the senders have ended, and the other ingesters know what they have sent.
+    pub(crate) async fn stop(&self) {
+        self.stopping.cancel();
+        self.stopped.cancelled().await;
+    }
+}

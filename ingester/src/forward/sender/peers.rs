@@ -1,0 +1,254 @@
+//! Calls of a queue to the other ingesters.
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use coverage::{Coverage, ShardSet};
+use futures::future::join_all;
+use model::{NodeId, TimeRange, Timestamp};
+use proto::v1::{self, Role, forwarding_client::ForwardingClient};
+use runtime::TracedChannel;
+use tokio::time::timeout;
+use tonic::{Code, Request, Response, Status};
+
+use crate::{
+    error::status,
+    forward::{
+        decide::{Record, Step, Stored},
+        queue::{Queue, logged},
+    },
+    storage::metadata::from_message,
+};
+
+/// How long another ingester may take to answer.
+const TIMEOUT: Duration = Duration::from_secs(2);
+/// The same if it reads from its disk.
+const READ_TIMEOUT: Duration = Duration::from_secs(15);
+
+/// The same queue on all ingesters. Lists and reads also work for the own one.
+pub(crate) struct Peers<'a>(pub(crate) &'a Arc<Queue>);
+
+impl Peers<'_> {
+    pub(super) fn others(&self) -> Vec<NodeId> {
+        let node = &self.0.host.node;
+        let cluster = Arc::clone(&node.cluster.borrow());
+        let all = cluster
+            .members_of(Role::Ingester)
+            .map(|one| NodeId(one.node));
+        all.filter(|other| *other != node.id()).collect()
+    }
+
+    async fn call<Q, A, F: Future<Output = Result<Response<A>, Status>>>(
+        &self,
+        (to, time): (NodeId, Duration),
+        request: Q,
+        method: impl FnOnce(ForwardingClient<TracedChannel>, Request<Q>) -> F,
+    ) -> Result<A, Status> {
+        let node = &self.0.host.node;
+        let address = node.cluster.borrow().member(to).map(|one| one.grpc.clone());
+        let address = address.ok_or_else(|| Status::not_found("it is no member"))?;
+        let client = ForwardingClient::new(node.components.channels.to(&address)?);
+        // A step has at least one whole row, however large its target is.
+        let client = client.max_decoding_message_size(usize::MAX);
+        let answer = timeout(time, method(client, cluster::request_for(to, 0, request))).await;
+        let answer = answer.map_err(|_| Status::deadline_exceeded("no answer in time"))?;
+        answer.map(Response::into_inner)
+    }
+
+    /// Merges the own position with that of `node`, on both sides.
+    async fn exchange(&self, node: NodeId) -> Option<v1::ExchangeResponse> {
+        let mut own = self.0.state().position.message(&self.0.name);
+        own.late.clear();
+        let call = self.call((node, TIMEOUT), own, async |mut c, r| c.exchange(r).await);
+        let report = call.await.ok()?;
+        self.0.merge(report.position.as_ref()?)?;
+        Some(report)
+    }
+
+    /// Exchanges the positions and updates `origins`. Returns the coverage of each ingester that has answered, including this one.
+    pub(super) async fn reports(
+        &self,
+        origins: &mut BTreeMap<NodeId, v1::Origins>,
+        wants_metadata: bool,
+    ) -> BTreeMap<NodeId, Coverage> {
+        let others = self.others();
+        origins.retain(|node, _| others.contains(node));
+        let request = |node| v1::OriginsRequest {
+            name: self.0.name.clone(),
+            known_digest: origins.get(&node).map_or(0, |known| known.digest),
+            wants_metadata,
+        };
+        let ask = |node: NodeId| async move {
+            // The origins come last, so that they include those of all rows up to the watermark.
+            let report = self.exchange(node).await?;
+            let call = self.call((node, TIMEOUT), request(node), async |mut c, r| {
+                c.get_origins(r).await
+            });
+            Some((node, report, call.await))
+        };
+        let mut answers = join_all(others.into_iter().map(ask)).await;
+        let me = self.0.host.node.id();
+        let own = request(me);
+        let own = move |queue: &Queue| Some((me, queue.report(), Ok(queue.origins(&own)?)));
+        answers.push(self.0.offload(own).await);
+        let mut reports = BTreeMap::new();
+        for (node, report, new) in answers.into_iter().flatten() {
+            match new {
+                Ok(new) if origins.get(&node).map(|old| old.digest) == Some(new.digest) => {}
+                Ok(new) => drop(origins.insert(node, new)),
+                Err(error) if error.code() == Code::Unimplemented => drop(origins.remove(&node)),
+                Err(_) => continue,
+            }
+            reports.insert(node, report);
+        }
+        // If all have lost the discoverers at the same state, no writer skips any of them.
+        let state_of = |node| {
+            reports
+                .get(&node)
+                .and_then(|one| one.unconfirmed.as_ref().and(Some(one.version)))
+        };
+        let replicas = self.0.host.node.replicas();
+        let mut all = replicas.healthy_members().chain(reports.keys().copied());
+        let is_frozen = state_of(me).is_some() && all.all(|node| state_of(node) == state_of(me));
+        let coverage = |(node, one): (&NodeId, &v1::ExchangeResponse)| {
+            let unconfirmed = one.unconfirmed.as_ref().filter(|_| is_frozen);
+            let message = unconfirmed.or(one.coverage.as_ref())?;
+            Some((*node, message.clone().try_into().ok()?))
+        };
+        reports.iter().filter_map(coverage).collect()
+    }
+
+    /// Lets go of the shards that are not in `turn`, and returns the others. An empty page tells `nodes` not to wait for their next rounds.
+    pub(super) async fn keep(&self, turn: &ShardSet, nodes: Vec<NodeId>) -> ShardSet {
+        let before = self.0.state().held.clone();
+        let held = before.intersection(turn);
+        self.0.state().held = held.clone();
+        self.0.state().requested = ShardSet::EMPTY;
+        if held != before {
+            join_all(nodes.into_iter().map(|node| self.put_page(node, None))).await;
+        }
+        held
+    }
+
+    async fn put_page(&self, node: NodeId, page: Option<v1::QueuePage>) -> Option<()> {
+        let name = self.0.name.clone();
+        let request = v1::PutPageRequest { name, page };
+        let call = self.call((node, TIMEOUT), request, async |mut c, r| {
+            c.put_page(r).await
+        });
+        call.await.ok().map(drop)
+    }
+
+    /// Holds those of `shards` that none of `nodes` holds. Of two ingesters that try this at once, at most one succeeds.
+    pub(super) async fn take_over(&self, shards: &ShardSet, nodes: Vec<NodeId>) -> bool {
+        self.0.state().requested = shards.clone();
+        let mut free = shards.clone();
+        let ask = |node| self.get_pages(node, shards, None);
+        for held in join_all(nodes.into_iter().map(ask)).await {
+            free = free.difference(&held.unwrap_or(ShardSet::ALL));
+        }
+        let mut state = self.0.state();
+        state.requested = ShardSet::EMPTY;
+        state.held = state.held.union(&free);
+        !free.is_empty()
+    }
+
+    /// Copies the notes and records that `node` has of `shards`, and returns the shards that it holds.
+    /// A repair also gets the exemplars of the `repaired` slots, and a takeover the marks.
+    pub(crate) async fn get_pages(
+        &self,
+        node: NodeId,
+        shards: &ShardSet,
+        repaired: Option<TimeRange>,
+    ) -> Result<ShardSet, Status> {
+        let mut held = ShardSet::EMPTY;
+        let mut start = Some(v1::PageStart::default());
+        while start.is_some_and(|start| !start.has_marks || repaired.is_none()) {
+            let request = v1::GetPageRequest {
+                name: self.0.name.clone(),
+                shards: shards.encode(),
+                start,
+                slots: repaired.map(Into::into),
+            };
+            let call = self.call((node, TIMEOUT), request, async |mut c, r| {
+                c.get_page(r).await
+            });
+            let page = match call.await {
+                // That release has only notes, and sends only while it is its turn.
+                Err(error) if error.code() == Code::Unimplemented => {
+                    let position = self.exchange(node).await.and_then(|one| one.position);
+                    v1::QueuePage {
+                        late: position.unwrap_or_default().late,
+                        ..Default::default()
+                    }
+                }
+                answer => {
+                    let answer = answer?;
+                    held = held.union(&ShardSet::decode(&answer.held).unwrap_or(ShardSet::ALL));
+                    answer.page.unwrap_or_default()
+                }
+            };
+            start = page.next;
+            let added = self.0.offload(|queue| queue.add_page(page)).await;
+            added.map_err(|error| status(&error.into()))?;
+        }
+        Ok(held)
+    }
+
+    /// Gives what the queue has sent to the other ingesters, and saves it. Its sender has ended.
+    pub(crate) async fn hand_over(&self) {
+        self.0.state().held = ShardSet::EMPTY;
+        let give = |node: NodeId| async move {
+            self.exchange(node).await?;
+            let mut start = v1::PageStart::default();
+            loop {
+                let page = move |queue: &Queue| queue.page(&ShardSet::ALL, start, None);
+                let page = logged(self.0.offload(page).await)?;
+                let next = page.next;
+                start = self.put_page(node, Some(page)).await.and(next)?;
+            }
+        };
+        let _: Vec<Option<()>> = join_all(self.others().into_iter().map(give)).await;
+        self.0.offload(Queue::save_all).await;
+    }
+
+    pub(super) async fn list(
+        &self,
+        node: NodeId,
+        request: v1::GroupsRequest,
+    ) -> Result<v1::GroupsResponse, Status> {
+        if node == self.0.host.node.id() {
+            return self.0.offload(move |queue| queue.list(&request)).await;
+        }
+        self.call((node, READ_TIMEOUT), request, async |mut c, r| {
+            c.list_groups(r).await
+        })
+        .await
+    }
+
+    pub(super) async fn read(
+        &self,
+        node: NodeId,
+        mut request: v1::UnsentRequest,
+    ) -> Result<Step, Status> {
+        if node == self.0.host.node.id() {
+            let step = self.0.offload(move |queue| queue.read(&request)).await;
+            return step.map_err(|error| status(&error));
+        }
+        request.name.clone_from(&self.0.name);
+        let call = self.call((node, READ_TIMEOUT), request, async |mut c, r| {
+            c.read_unsent(r).await
+        });
+        let answer = call.await?;
+        let stored = |one: v1::UnsentGroup| {
+            Ok::<_, Status>(Stored {
+                slice: (&one.slice.unwrap_or_default()).try_into()?,
+                end: Timestamp::from_millis(one.end_millis),
+                records: Vec::from_iter(one.records.into_iter().filter_map(Record::of_message)),
+                metadata: Arc::from_iter(one.metadata.into_iter().map(from_message).map(Arc::new)),
+            })
+        };
+        let end = Timestamp::from_millis(answer.end_millis);
+        let decode = move |_: &Queue| Result::from_iter(answer.groups.into_iter().map(stored));
+        let groups = self.0.offload(decode).await?;
+        Ok(Step { end, groups })
+    }
+}
