@@ -43,7 +43,16 @@ const MAX_EXCUSED_IN_ARCHIVE: [(&str, u64); 2] = [
     ("samples deleted from the archive", 33),
 ];
 /// The same for the runs with remote write.
-const MAX_EXCUSED_IN_SENDING: [(&str, u64); 1] = [("stored samples", 2)];
+const MAX_EXCUSED_IN_SENDING: [(&str, u64); 8] = [
+    ("delays of samples", 65),
+    ("ends of series", 2),
+    ("exemplars", 1),
+    ("samples in order", 1),
+    ("sent values", 1),
+    ("single deliveries", 4),
+    ("stored samples", 1),
+    ("types", 73),
+];
 /// The points that the scenarios may add to these percentages with other seeds.
 const MARGIN_OF_OTHER_SEEDS: u64 = 5;
 

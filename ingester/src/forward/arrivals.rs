@@ -148,8 +148,9 @@ impl OpenPush<'_> {
             for (&group, &time) in &times {
                 let mut state = queue.state();
                 state.unread.entry(group).or_default().add(half_open(time));
-                is_noted |= time.start() < now - MAX_UNNOTED_AGE
-                    && state.position.add_late(group, time, now);
+                let is_late =
+                    time.start() < now - MAX_UNNOTED_AGE || time.start() < state.position.since;
+                is_noted |= is_late && state.position.add_late(group, time, now);
             }
             if is_noted {
                 queue.save();

@@ -64,6 +64,8 @@ pub(super) struct State {
     pub(super) marks: Marks,
     /// The shards that this ingester sends.
     pub(super) held: ShardSet,
+    /// The shards that this process has ever held, whose newest marks it may have.
+    pub(super) once_held: ShardSet,
     /// The shards that it has asked the other ingesters for.
     pub(super) requested: ShardSet,
     pub(super) unread: BTreeMap<GroupKey, Unread>,

@@ -104,6 +104,8 @@ impl Forwarding {
                 all.configured.insert(name, (settings, queue));
             }
             for (name, (_, queue)) in before {
+let sent_until = queue.state().sent_until;
+warn!(remote_name = name, %sent_until, "queue of remote write removed or renamed; no other queue takes over its backlog");
                 queue.set_deleted(true);
                 all.removed.insert(name, (Instant::now(), queue));
             }

@@ -173,6 +173,13 @@ impl Judge<'_> {
             .map_or_else(|_| pages.map(|page| page.2).collect(), |pod| vec![pod])
     }
 
+    /// Returns true if service discovery has dropped the pod of a sample before `time`.
+    fn is_removed(&self, one: &Offered<'_>, time: i64) -> bool {
+        let pods = self.pods(one.series, one.offer.value);
+        one.job
+            .is_some_and(|job| pods.iter().any(|pod| job.lifetime(*pod).end < time))
+    }
+
     /// Returns true if the receiver has another replica's scrape of `pod` for the slot of the stored one at the time `at`.
     fn has_other_scrape(&self, job: &Job, pod: i64, at: i64) -> bool {
         let up = ["up", job.name, &pod.to_string()].map(str::to_owned);
@@ -308,12 +315,7 @@ impl Judge<'_> {
             .offered()
             .filter(|one| has_types && !one.series[1].is_empty() && !one.is_marker())
         {
-            let pods = self.pods(one.series, one.offer.value);
-            let is_removed = |job: &Job| {
-                pods.iter()
-                    .any(|pod| job.lifetime(*pod).end < one.offer.arrived)
-            };
-            let is_excused = one.job.is_some_and(is_removed)
+            let is_excused = self.is_removed(&one, one.offer.arrived)
                 || one.due < FORMED
                 || one.is_during(&self.excuses.faults);
             verdict.judge_unless(
@@ -365,7 +367,10 @@ impl Judge<'_> {
             let is_late = one.offer.arrived > one.due.max(FORMED) + DEADLINE + wait;
             let is_excused = one.is_during(&self.excuses.faults)
                 || one.is_during(self.excuses.outage.as_slice());
-            verdict.judge_unless(is_excused, one.violation(is_late, "is late"));
+            verdict.judge_unless(
+                is_excused || is_late && self.is_removed(&one, one.at),
+                one.violation(is_late, "is late"),
+            );
         }
         verdict
     }

@@ -119,18 +119,23 @@ impl Cursor {
         }
         for (key, pushed) in self.groups.iter().filter(|(key, _)| key.is_pushed()) {
             let rows = &self.groups[&GroupKey::for_target(key.0)];
-            for node in rows.sources.union(&pushed.sources) {
-                reads
-                    .entry(*node)
-                    .or_default()
-                    .members
-                    .push(v1::UnsentMember {
-                        group: key.0,
-                        position_millis: pushed.position.as_millis(),
-                        next_slot_millis: rows.sources.first().map(|_| rows.next.as_millis()),
-                        next_pushed_millis: pushed.next.as_millis(),
-                        has_pushed: pushed.sources.contains(node),
-                    });
+            let sources = &rows.sources | &pushed.sources;
+            for node in &sources {
+                let members = &mut reads.entry(*node).or_default().members;
+                let mut member = v1::UnsentMember {
+                    group: key.0,
+                    position_millis: pushed.position.as_millis(),
+                    next_slot_millis: None,
+                    next_pushed_millis: pushed.next.as_millis(),
+                    has_pushed: pushed.sources.contains(node),
+                };
+                if !rows.sources.is_empty() {
+                    // Several sources read overflow like a pushed group, up to the same time. Otherwise each would stop at its own last row,
+                    // and the marks would hide the rest.
+                    members.extend((sources.len() > 1).then_some(member));
+                    member.next_slot_millis = Some(rows.next.as_millis());
+                }
+                members.push(member);
             }
         }
         let is_probe = reads.len() > 1 && self.agreed.is_none();

@@ -26,7 +26,7 @@ pub(crate) struct Position {
     late: BTreeMap<GroupKey, Vec<LateSamples>>,
 }
 
-/// A **note** of pushed samples that were older than the lookback when they arrived, so that a search would miss them.
+/// A **note** of pushed samples that were older than the lookback or the queue when they arrived, so that a search would miss them.
 #[derive(Clone, Copy, Debug, PartialEq)]
 struct LateSamples {
     arrived_before: Timestamp,

@@ -91,7 +91,8 @@ impl Queue {
         unread.position = Timestamp::from_millis(member.position_millis);
         if unread.valid_for.replace((token, version)) != Some((token, version)) {
             unread.ranges.clear();
-            unread.add(unread.position - LOOKBACK..now + MAX_AHEAD);
+            let start = (unread.position - LOOKBACK).max(state.position.since);
+            unread.add(start..now + MAX_AHEAD);
             let recorded = state.recorded.get(&group).copied();
             for time in state.position.noted(group).chain(recorded) {
                 unread.add(half_open(time));

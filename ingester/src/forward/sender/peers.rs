@@ -148,6 +148,7 @@ impl Peers<'_> {
         let mut state = self.0.state();
         state.requested = ShardSet::EMPTY;
         state.held = state.held.union(&free);
+        state.once_held = state.once_held.union(&free);
         !free.is_empty()
     }
 
@@ -196,11 +197,17 @@ impl Peers<'_> {
     /// Gives what the queue has sent to the other ingesters, and saves it. Its sender has ended.
     pub(crate) async fn hand_over(&self) {
         self.0.state().held = ShardSet::EMPTY;
+        let host = &self.0.host.node;
+        // It may also have got marks from another replica that has stopped.
+        let stored = host.replicas().shards_of(host.id()).collect();
+        let shards = self.0.state().once_held.union(&stored);
+        let shards = &shards;
         let give = |node: NodeId| async move {
             self.exchange(node).await?;
             let mut start = v1::PageStart::default();
             loop {
-                let page = move |queue: &Queue| queue.page(&ShardSet::ALL, start, None);
+                let shards = shards.clone();
+                let page = move |queue: &Queue| queue.page(&shards, start, None);
                 let page = logged(self.0.offload(page).await)?;
                 let next = page.next;
                 start = self.put_page(node, Some(page)).await.and(next)?;
