@@ -33,6 +33,8 @@ pub(super) struct Excuses {
     /// All faults of members, and all changes of them.
     faults: Vec<Range<i64>>,
     outage: Option<Range<i64>>,
+    /// When the last disk was lost, which may have had the only copy of a sent sample.
+    last_loss: Option<i64>,
 }
 
 impl Excuses {
@@ -59,6 +61,11 @@ impl Excuses {
                 .map(time)
                 .chain(cut)
                 .collect(),
+            last_loss: all
+                .iter()
+                .filter(|one| one.kind == Kind::LostDisk)
+                .map(|one| millis(one.from))
+                .max(),
             faults: faults.map(time).collect(),
             outage: state
                 .outage
@@ -255,10 +262,11 @@ impl Judge<'_> {
             let is_right = stored
                 .is_some_and(|value| value == one.offer.value || one.offer.rivals.contains(&value))
                 || one.job.is_some_and(is_of_page);
-            // The row may have lost against that of another replica, or its disk is gone.
+            // The row may have lost against that of another replica.
             let is_replaced =
                 (stored.is_none() || one.series[0] == "up") && one.is_during(&self.excuses.faults);
-            let is_excused = is_replaced || Some(one.due) > self.state.cutoff();
+            let is_gone = stored.is_none() && Some(one.due) < self.excuses.last_loss;
+            let is_excused = is_replaced || is_gone || Some(one.due) > self.state.cutoff();
             verdict.judge_unless(
                 !is_right && is_excused,
                 one.violation(!is_right, &format!("is stored as {stored:?}")),
@@ -326,13 +334,15 @@ impl Judge<'_> {
         verdict
     }
 
-    /// Point 1: only a crash or a partition repeats a sample.
+    /// Point 1: only a crash or a partition repeats a sample, unless it was scraped twice.
     fn repeats(&self) -> Verdict {
         let mut verdict = Verdict::new("single deliveries", 100);
         for one in self.offered() {
             let again = one.offer.repeated;
-            let is_excused =
-                again.is_some_and(|at| any_in(&self.excuses.crashes, one.offer.arrived, at));
+            let is_excused = again.is_some_and(|at| {
+                any_in(&self.excuses.crashes, one.offer.arrived, at)
+                    || self.is_contested(one.series, one.at)
+            });
             verdict.judge_unless(
                 is_excused,
                 one.violation(again.is_some(), &format!("came again at {again:?}")),
@@ -375,7 +385,7 @@ impl Judge<'_> {
         verdict
     }
 
-    /// The series of a removed pod end with a staleness marker.
+    /// The series of a removed pod end with a staleness marker, unless its shard may have moved before its replicas wrote the end.
     fn ends(&self) -> Verdict {
         let mut verdict = Verdict::new("ends of series", 0);
         for (series, offers) in &self.state.receiver.offers {
@@ -388,7 +398,7 @@ impl Judge<'_> {
                     .values()
                     .next_back()
                     .is_some_and(|last| is_stale_nan(last.value));
-                let is_excused = !has_ended && any_in(&self.excuses.crashes, end, end + RECOVERY);
+                let is_excused = !has_ended && any_in(&self.excuses.faults, end, end + RECOVERY);
                 verdict.judge_unless(
                     is_excused,
                     (!has_ended).then(|| format!("{series:?} has no last marker")),
