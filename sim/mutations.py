@@ -197,7 +197,7 @@ OF_NETWORK = {
 DECIDE = "ingester/src/forward/decide"
 DELIVER = "ingester/src/forward/deliver"
 OF_SENDING = {
-    "1-no-notes": ("sending", instead("ingester/src/forward/arrivals.rs", "time.start() < now - MAX_UNNOTED_AGE", "false")),
+    "1-no-notes": ("sending", instead("ingester/src/forward/arrivals.rs", "is_late", "false", "{} &&")),
     "1-no-marks": ("sending", skip("ingester/src/forward/queue/pages.rs", "state.marks.add_messages(page.marks, self.host.node.now())")),
     "1-no-types": ("sending", never("ingester/src/forward/queue/origins.rs", "request.wants_metadata")),
     "1-no-exemplars": ("sending", instead(f"{DECIDE}/scraped.rs", "one.key.at < progress.next", "false")),

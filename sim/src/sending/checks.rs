@@ -30,6 +30,8 @@ const FORMED: i64 = 8000;
 pub(super) struct Excuses {
     /// Crashes and partitions of ingesters, which may repeat samples and change their order.
     crashes: Vec<Range<i64>>,
+    /// The faults and changes of ingesters, which move shards.
+    moves: Vec<Range<i64>>,
     /// All faults of members, and all changes of them.
     faults: Vec<Range<i64>>,
     outage: Option<Range<i64>>,
@@ -51,6 +53,10 @@ impl Excuses {
             Victim::Ingester(_) => !one.kind.is_graceful(),
             _ => has_lost_state && one.kind == Kind::Join,
         };
+        let is_move = |one: &&Fault| {
+            matches!(one.victim, Victim::Ingester(_))
+                || matches!(one.kind, Kind::Join | Kind::Leave)
+        };
         let cut = cut_stops
             .iter()
             .map(|at| millis(*at)..millis(*at) + RECOVERY);
@@ -61,6 +67,7 @@ impl Excuses {
                 .map(time)
                 .chain(cut)
                 .collect(),
+            moves: faults.clone().filter(is_move).map(time).collect(),
             last_loss: all
                 .iter()
                 .filter(|one| one.kind == Kind::LostDisk)
@@ -398,7 +405,7 @@ impl Judge<'_> {
                     .values()
                     .next_back()
                     .is_some_and(|last| is_stale_nan(last.value));
-                let is_excused = !has_ended && any_in(&self.excuses.faults, end, end + RECOVERY);
+                let is_excused = !has_ended && any_in(&self.excuses.moves, end, end + RECOVERY);
                 verdict.judge_unless(
                     is_excused,
                     (!has_ended).then(|| format!("{series:?} has no last marker")),
