@@ -5,7 +5,7 @@ use model::is_stale_nan;
 use remote::Version;
 
 use super::{
-    pushes::SHUFFLED,
+    pushes::{RETRY, SHUFFLED},
     receiver::Offer,
     targets::{CLOCK, Job, LONGEST_TIMEOUT, MIXED, SHARED},
     world::{DEADLINE, Findings, State},
@@ -341,14 +341,17 @@ impl Judge<'_> {
         verdict
     }
 
-    /// Point 1: only a crash or a partition repeats a sample, unless it was scraped twice.
+    /// Point 1: only a crash or a partition repeats a sample, unless it was scraped twice, or pushed again for lack of an answer.
     fn repeats(&self) -> Verdict {
         let mut verdict = Verdict::new("single deliveries", 100);
         for one in self.offered() {
             let again = one.offer.repeated;
+            let push = self.state.pushes.get(&(one.series.clone(), one.at));
+            let is_retried = push.is_some_and(|time| time.end - time.start > millis(RETRY));
             let is_excused = again.is_some_and(|at| {
                 any_in(&self.excuses.crashes, one.offer.arrived, at)
                     || self.is_contested(one.series, one.at)
+                    || is_retried
             });
             verdict.judge_unless(
                 is_excused,

@@ -16,6 +16,9 @@ const PUNCTUAL: &str = "punctual_total";
 /// Every third sample of this metric comes after newer ones, so that the receiver refuses it.
 pub(super) const SHUFFLED: &str = "shuffled";
 
+/// The pause after a failed push.
+pub(super) const RETRY: Duration = Duration::from_secs(1);
+
 /// The metric and job of each client, and the ages of its samples in turn.
 pub(super) const CLIENTS: [(&str, &str, &[i64]); 8] = [
     (PUNCTUAL, "a", &[0]),
@@ -71,7 +74,7 @@ pub(super) async fn push(world: &World, client: Client<'_>, metric: &str, job: &
     let body = encoder.take();
     while !matches!(client.write(Version::V2, body.clone()).await, Ok((status, _)) if !status.is_server_error())
     {
-        sleep(Duration::from_secs(1)).await;
+        sleep(RETRY).await;
     }
     let series = [metric, job, "0"].map(str::to_owned);
     world

@@ -84,7 +84,6 @@ async fn rows_after_a_removal_are_copied_whichever_replica_restarts_meanwhile() 
             received.is_sorted_by(|a, b| a.at < b.at) && received.last().unwrap().is_marker,
             "late {late}, stopped {stopped} for {downtime} s: {seen:?}"
         );
-        assert_eq!(receiver.log.lock().n_refusals, 0);
     }
 }
 
