@@ -37,6 +37,8 @@ pub(super) struct Excuses {
     outage: Option<Range<i64>>,
     /// When the last disk was lost, which may have had the only copy of a sent sample.
     last_loss: Option<i64>,
+    /// Whether a size limit drops the day before the run.
+    has_size_limit: bool,
 }
 
 impl Excuses {
@@ -68,6 +70,7 @@ impl Excuses {
                 .chain(cut)
                 .collect(),
             moves: faults.clone().filter(is_move).map(time).collect(),
+            has_size_limit: all.iter().any(|one| one.kind == Kind::SizeLimit),
             last_loss: all
                 .iter()
                 .filter(|one| one.kind == Kind::LostDisk)
@@ -272,7 +275,9 @@ impl Judge<'_> {
             // The row may have lost against that of another replica.
             let is_replaced =
                 (stored.is_none() || one.series[0] == "up") && one.is_during(&self.excuses.faults);
-            let is_gone = stored.is_none() && Some(one.due) < self.excuses.last_loss;
+            let is_dropped = one.at < 0 && self.excuses.has_size_limit;
+            let is_gone =
+                stored.is_none() && (is_dropped || Some(one.due) < self.excuses.last_loss);
             let is_excused = is_replaced || is_gone || Some(one.due) > self.state.cutoff();
             verdict.judge_unless(
                 !is_right && is_excused,

@@ -39,7 +39,8 @@ pub(super) fn excerpt(mut stored: Stored, progress: &mut Progress) -> Excerpt {
             }
             let is_newer =
                 Some(at) > marked && at >= progress.oldest_marked && header.stamp != Stamp::HISTORY;
-            if (is_newer || !own.is_empty()) && !is_deleted_nan(value) {
+            // Repair may bring a sample before its record, so the newest sent sample can have an unfinished one.
+            if (is_newer || !own.is_empty()) && Some(at) != marked && !is_deleted_nan(value) {
                 let point = points.push_mut(Point::new(number, row, index, Sample { at, value }));
                 point.is_single = !own.is_empty();
                 mark.series.extend(is_newer.then_some((hash, at)));
@@ -87,8 +88,9 @@ mod tests {
         let mut sent = Mark::default();
         sent.series.insert(a, at(30));
         // The sample of the second record was stored after the read.
-        let records = [20, 25].map(|time| Record::of_samples(group, at(time), vec![a], at(40)));
-        let first_id = records[0].key.id;
+        // That of the third was sent before its record came.
+        let records = [20, 25, 30].map(|time| Record::of_samples(group, at(time), vec![a], at(40)));
+        let ids = records.each_ref().map(|record| record.key.id);
         let stored = Stored {
             slice,
             end: at(31),
@@ -107,6 +109,9 @@ mod tests {
             .map(|point| (point.series, point.sample.at.as_millis()));
         assert_eq!(Vec::from_iter(points), [(0, 20), (1, 20), (1, 30)]);
         assert_eq!(part.mark.series[&b], at(30));
-        assert_eq!(Vec::from_iter(part.mark.records.keys()), [&first_id]);
+        assert_eq!(
+            ids.map(|id| part.mark.records.contains_key(&id)),
+            [true, false, true]
+        );
     }
 }
