@@ -25,7 +25,7 @@ use super::{
 const TAKEOVER_DELAY: Duration = Duration::from_secs(15);
 /// How soon a round follows one that has waited for another ingester.
 const RETRY: Duration = Duration::from_secs(1);
-/// How long later rows wait for those that only a silent member may have.
+/// How long a shard waits for an unreachable ingester that may have the only copy of its next rows. Newer rows are then sent first.
 const MAX_WAIT: Duration = Duration::from_secs(120);
 
 /// What a sender remembers from one round to the next.

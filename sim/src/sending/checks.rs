@@ -381,7 +381,7 @@ impl Judge<'_> {
         verdict
     }
 
-    /// Points 2 and 3: while all are healthy, only bundles wait for slow targets.
+    /// Points 2 and 3: while cluster and receiver are healthy, only groups that share series may wait for slow targets.
     fn delays(&self) -> Verdict {
         let mut verdict = Verdict::new("delays of samples", 20);
         for one in self.offered().filter(|one| !one.is_marker()) {

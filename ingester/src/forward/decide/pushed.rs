@@ -5,7 +5,7 @@ use model::{Sample, Stamp, Timestamp, is_deleted_nan};
 
 use super::{Excerpt, Mark, Point, Progress, Record, Stored, series_hash};
 
-/// Returns the samples of `stored` that are newer than the marks of their series, and what its unsent records name.
+/// Returns the samples of `stored` that are newer than the marks of their series, and the samples and exemplars in its unsent journal records.
 pub(super) fn excerpt(mut stored: Stored, progress: &mut Progress) -> Excerpt {
     progress.next = stored.end;
     let Progress { sent, position, .. } = progress;

@@ -15,7 +15,7 @@ pub(crate) struct Unread {
     pub(crate) ranges: Vec<Range<Timestamp>>,
     /// The token of the sender and the version of the coverage for which the ranges are complete.
     pub(crate) valid_for: Option<(u64, u64)>,
-    /// The position at the last read.
+    /// The position of the shard when the group was last read. The entry expires when the queue has long passed it.
     pub(crate) position: Timestamp,
 }
 
