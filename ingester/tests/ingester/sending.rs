@@ -380,3 +380,19 @@ async fn a_refused_series_takes_no_other_with_it() {
         "{failed:?}"
     );
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_new_queue_sends_no_push_from_before_its_start() {
+    let harness = Harness::running(CONFIG, Vec::new()).await;
+    let receiver = start_receiver(&harness).await;
+    seconds(10).await;
+    push(&harness, &[0]).await;
+    seconds(20).await;
+    harness.discoverer.set_config(&config("a", ""));
+    seconds(5).await;
+    let now = harness.now();
+    push(&harness, &[0]).await;
+    seconds(20).await;
+    let times = Vec::from_iter(receiver.of("pushed").iter().map(|one| one.at));
+    assert_eq!(times, [now]);
+}

@@ -48,6 +48,8 @@ pub(crate) struct Cursor {
     is_stuck: bool,
     /// Whether sources count pushed samples as read that are in no excerpt. The sender then needs a new token.
     pub(crate) has_dropped_answers: bool,
+    /// The samples that were left out because another group has one of the same series and time.
+    pub(crate) n_duplicates: u64,
 }
 
 impl Cursor {
@@ -189,7 +191,7 @@ impl Cursor {
             scraped::keep_continued_series(&mut excerpts, newest);
         }
         if excerpts.len() > 1 {
-            super::remove_duplicates(&mut excerpts);
+            self.n_duplicates += super::remove_duplicates(&mut excerpts);
         }
         for excerpt in excerpts.iter_mut().filter(|_| self.is_gap) {
             // Only the position records the progress in a gap.

@@ -100,13 +100,16 @@ impl Excerpt {
     }
 }
 
-/// Keeps one sample for each series and time, as queries and Prometheus do. A receiver would refuse the others.
-pub(super) fn remove_duplicates(all: &mut [Excerpt]) {
+/// Keeps one sample for each series and time, as queries and Prometheus do. Returns the number of the others, which a receiver would refuse.
+pub(super) fn remove_duplicates(all: &mut [Excerpt]) -> u64 {
     let mut seen = HashSet::default();
+    let mut n_points = 0;
     for Excerpt { slice, points, .. } in all {
+        n_points += points.len();
         let hashes = Vec::from_iter(slice.series.iter().map(|one| series_hash(&one.labels)));
         points.retain(|point| seen.insert((hashes[point.series as usize], point.sample.at)));
     }
+    (n_points - seen.len()) as u64
 }
 
 impl Point {

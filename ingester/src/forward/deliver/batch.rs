@@ -10,6 +10,7 @@ const MAX_BYTES: usize = 8 << 20;
 
 /// The numbers of floats, histograms, exemplars and metadata.
 pub(crate) type Counts = [u64; 4];
+pub(crate) const SAMPLES: usize = 0;
 pub(crate) const HISTOGRAMS: usize = 1;
 pub(crate) const EXEMPLARS: usize = 2;
 pub(crate) const METADATA: usize = 3;

@@ -13,12 +13,17 @@ use prometheus_client::{
     registry::Metric,
 };
 
-use super::batch::{Counts, HISTOGRAMS, METADATA};
+use super::batch::{Counts, HISTOGRAMS, METADATA, SAMPLES};
 use crate::metrics::Registrar;
 
 /// The kinds of [`Counts`].
 const KINDS: [&str; 4] = ["samples", "histograms", "exemplars", "metadata"];
-const REASONS: [&str; 3] = ["dropped_series", "too_old", "nhcb_in_rw1_not_supported"];
+const REASONS: [&str; 4] = [
+    "dropped_series",
+    "too_old",
+    "nhcb_in_rw1_not_supported",
+    "duplicate",
+];
 
 type QueueLabels = Vec<(&'static str, String)>;
 type ByQueue<M, const N: usize> = [Family<QueueLabels, M>; N];
@@ -48,6 +53,8 @@ pub(crate) struct QueueMetrics {
     pub(crate) too_old: [Counter; 3],
     /// Histograms with custom buckets, which version 1 does not have.
     pub(crate) custom_buckets: Counter,
+    /// Samples of any type whose series and time another group has, too.
+    pub(crate) duplicates: Counter,
     pending: [Gauge; 3],
     bytes: [Counter; 3],
     lanes: [Gauge; 2],
@@ -78,7 +85,7 @@ fn of<M: Clone, const N: usize>(families: &ByQueue<M, N>, labels: &QueueLabels) 
         .map(|family| family.get_or_create(labels).clone())
 }
 
-fn with_reasons(labels: &QueueLabels) -> [QueueLabels; 3] {
+fn with_reasons(labels: &QueueLabels) -> [QueueLabels; 4] {
     REASONS.map(|reason| [&labels[..], &[("reason", reason.to_owned())]].concat())
 }
 
@@ -166,11 +173,12 @@ impl ForwardMetrics {
         ]) {
             gauge.set(limit);
         }
-        let [of_all @ .., of_histograms] = with_reasons(&labels);
+        let [of_all @ .., of_histograms, of_duplicates] = with_reasons(&labels);
         let [relabeled, too_old] = of_all.map(|labels| of(&self.dropped, &labels));
         let custom_buckets = self.dropped[HISTOGRAMS]
             .get_or_create(&of_histograms)
             .clone();
+        let duplicates = self.dropped[SAMPLES].get_or_create(&of_duplicates).clone();
         let duration = self.durations.get_or_create(&labels).clone();
         QueueMetrics {
             sent: of(&self.sent, &labels),
@@ -184,6 +192,7 @@ impl ForwardMetrics {
             relabeled,
             too_old,
             custom_buckets,
+            duplicates,
             duration,
             labels,
         }

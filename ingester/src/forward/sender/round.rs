@@ -168,6 +168,7 @@ impl Round {
             let reads = cursor.reads(token);
             if reads.is_empty() {
                 self.token.take_if(|_| cursor.has_dropped_answers);
+                endpoint.metrics.duplicates.inc_by(cursor.n_duplicates);
                 let (since, groups) = cursor.finish(endpoint.settings.period());
                 let shards = self.unfinished.entry(since).or_default();
                 shards.extend(groups.map(GroupKey::shard));

@@ -224,3 +224,22 @@ async fn a_target_does_not_end_a_series_again_that_its_successor_has_ended() {
         .count();
     assert_eq!((n_markers, receiver.log.lock().n_refusals), (1, 0));
 }
+
+#[tokio::test(start_paused = true)]
+async fn of_two_samples_with_one_series_and_time_one_leaves_and_the_other_is_counted() {
+    let ([harness], receiver, _) = start_bundle::<1>(2, "").await;
+    serve(&harness, "text/plain; version=0.0.4", |now| {
+        format!("twice 1 {}\n", now - now % 10_000)
+    });
+    for (is_down, duration) in [(true, 100), (false, 10)] {
+        receiver.log.lock().is_down = is_down;
+        seconds(duration).await;
+    }
+    assert!(receiver.of("twice").len() >= 9);
+    let page = harness.page("/metrics").await;
+    let line = page
+        .lines()
+        .find(|line| line.contains("reason=\"duplicate\""));
+    let n_counted: usize = line.unwrap().rsplit(' ').next().unwrap().parse().unwrap();
+    assert!((7..=11).contains(&n_counted), "{line:?}");
+}
