@@ -15,15 +15,17 @@ use tokio::{net::TcpListener, time::sleep};
 
 use super::{
     SystemArgs, measure_each,
-    scraper::{Scraper, scrape_config},
+    receiver::Receiver,
+    scraper::scrape_config,
     system::{Installation, System},
     system_table,
 };
 use crate::{
     duration,
     fleet_process::FleetProcess,
-    print_line,
+    now, print_line,
     table::{Costs, with_ratios},
+    usage::Usage,
 };
 
 /// Arguments of `bench send`.
@@ -44,6 +46,9 @@ pub struct Args {
     /// Whether a rule of `write_relabel_configs` checks each series.
     #[arg(long)]
     relabel: bool,
+    /// Whether Pleiades runs as three ingesters with two copies.
+    #[arg(long)]
+    cluster: bool,
     #[command(flatten)]
     systems: SystemArgs,
 }
@@ -106,23 +111,28 @@ async fn measure(
         "global:\n",
         "global:\n  external_labels: {cluster: bench}\n",
     );
-    let start = |name, more| {
-        Scraper::launch(
-            installed.clone(),
-            installed.prepare(&work.join(name), &format!("{config}{more}"))?,
-        )
+    let start = async |name: &str, more: &str| {
+        let work = work.join(name);
+        let config = format!("{config}{more}");
+        if args.cluster && installed.system == System::Pleiades {
+            Receiver::start_cluster(installed, &work, &config, &[]).await
+        } else {
+            Receiver::start_with(installed, &work, &config, &[]).await
+        }
     };
-    let (mut with, mut without) = (start("with", section.as_str())?, start("without", "")?);
-    with.wait_for_value("sum(up)", None, args.targets as f64)
+    let without = start("without", "").await?;
+    let with = start("with", &section).await?;
+    sleep(args.interval.to_std() * 4).await;
+    with.wait_for_value("sum(up)", now(), args.targets as f64)
         .await?;
-    sleep(args.interval.to_std() * 2).await;
     let take = || totals.each_ref().map(|total| total.swap(0, Relaxed) as f64);
-    let (before, _) = (
-        with.usage()?.cpu_seconds - without.usage()?.cpu_seconds,
-        take(),
-    );
+    let added = |cost: fn(Usage) -> f64| anyhow::Ok(with.total(cost)? - without.total(cost)?);
+    let before = added(|usage| usage.cpu_seconds)?;
+    take();
     sleep(args.duration.to_std()).await;
-    let (a, b, [n_samples, n_bytes]) = (with.usage()?, without.usage()?, take());
+    let cpu_seconds = added(|usage| usage.cpu_seconds)? - before;
+    let rss_bytes = added(|usage| usage.rss_bytes as f64)?;
+    let [n_samples, n_bytes] = take();
     let n_scraped =
         fleet.series().await? as f64 * args.duration.as_seconds() / args.interval.as_seconds();
     with.stop().await?;
@@ -132,14 +142,8 @@ async fn measure(
         "only {n_samples} of {n_scraped} samples were sent"
     );
     Ok(vec![
-        (
-            "CPU s / million samples",
-            (a.cpu_seconds - b.cpu_seconds - before) / n_samples * 1e6,
-        ),
-        (
-            "more RSS, MiB",
-            (a.rss_bytes as f64 - b.rss_bytes as f64) / f64::from(1 << 20),
-        ),
+        ("CPU s / million samples", cpu_seconds / n_samples * 1e6),
+        ("more RSS, MiB", rss_bytes / f64::from(1 << 20)),
         ("bytes sent / sample", n_bytes / n_samples),
     ])
 }
