@@ -134,14 +134,7 @@ impl OpenPush<'_> {
         let (times, mut records) = self.stored(outcome, now, |sample| {
             journaled.contains(&self.groups[sample.series]) || out_of_order.contains(&sample)
         });
-        let mut by_group: BTreeMap<GroupKey, Vec<_>> = BTreeMap::new();
-        for one in exemplars {
-            let group = GroupKey::for_pushed(&one.0);
-            by_group.entry(group).or_default().push(one);
-        }
-        for (group, all) in by_group {
-            records.push(Record::of_exemplars(group, now, &all, now));
-        }
+        records.extend(self.exemplar_records(outcome, exemplars, now));
         for queue in self.forwarding.queues() {
             record(&queue, &records, now);
             let mut is_noted = false;
@@ -157,6 +150,48 @@ impl OpenPush<'_> {
             }
         }
         journaled
+    }
+
+    /// Dates `exemplars` by the newest sample of their series in this push, so that they leave with it. Version 2 allows no exemplar without a sample.
+    fn exemplar_records(
+        &self,
+        outcome: &PushOutcome,
+        exemplars: Vec<(Labels, Exemplar)>,
+        now: Timestamp,
+    ) -> Vec<Record> {
+        if exemplars.is_empty() {
+            return Vec::new();
+        }
+        let rejected: HashSet<_> = outcome
+            .rejected
+            .iter()
+            .map(|one| (one.series, one.sample.at))
+            .collect();
+        let mut newest: HashMap<u64, Option<Timestamp>> = exemplars
+            .iter()
+            .map(|one| (series_hash(&one.0), None))
+            .collect();
+        for (index, series) in self.series.iter().enumerate() {
+            if let Some(newest) = newest.get_mut(&self.hashes[index]) {
+                let times = series.values().map(|sample| sample.at);
+                *newest = times
+                    .filter(|at| !rejected.contains(&(index, *at)))
+                    .chain(*newest)
+                    .max();
+            }
+        }
+        let mut dated: BTreeMap<(GroupKey, Timestamp), Vec<_>> = BTreeMap::new();
+        for one in exemplars {
+            let at = newest[&series_hash(&one.0)].unwrap_or(now);
+            dated
+                .entry((GroupKey::for_pushed(&one.0), at))
+                .or_default()
+                .push(one);
+        }
+        dated
+            .iter()
+            .map(|(&(group, at), all)| Record::of_exemplars(group, at, all, now))
+            .collect()
     }
 
     /// Returns the groups of which all samples go into the journal.

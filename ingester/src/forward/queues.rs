@@ -97,16 +97,14 @@ impl Forwarding {
             (all.removed).retain(|_, (at, _)| at.elapsed() < KEPT_AFTER_REMOVAL);
             for (name, settings) in wanted {
                 let returned = all.removed.remove(&name).map(|(_, queue)| queue);
-                let returned = returned.inspect(|queue| queue.set_deleted(false));
+                let returned = returned.inspect(|queue| restore(queue));
                 let known = before.remove(&name).map(|(_, queue)| queue).or(returned);
                 let queue = known.unwrap_or_else(|| Arc::new(Queue::open(&name, &self.host)));
                 queue.state().sends_exemplars = settings.remote.send_exemplars;
                 all.configured.insert(name, (settings, queue));
             }
             for (name, (_, queue)) in before {
-let sent_until = queue.state().sent_until;
-warn!(remote_name = name, %sent_until, "queue of remote write removed or renamed; no other queue takes over its backlog");
-                queue.set_deleted(true);
+                remove(&queue);
                 all.removed.insert(name, (Instant::now(), queue));
             }
         });
@@ -192,4 +190,16 @@ warn!(remote_name = name, %sent_until, "queue of remote write removed or renamed
         self.stopping.cancel();
         self.stopped.cancelled().await;
     }
+}
+
+fn remove(queue: &Queue) {
+    let sent_until = queue.state().sent_until;
+    warn!(remote_name = queue.name, %sent_until, "queue of remote write removed or renamed; no other queue takes over its backlog");
+    queue.set_deleted(true);
+}
+
+fn restore(queue: &Queue) {
+    let sent_until = queue.state().sent_until;
+    warn!(remote_name = queue.name, %sent_until, "queue of remote write has returned; its backlog lacks exemplars and late pushes");
+    queue.set_deleted(false);
 }

@@ -1,5 +1,6 @@
 //! Every accepted sample leaves by remote write once, soon, and in the order of its series.
 mod bundle;
+mod exemplars;
 mod mixed;
 mod receiver;
 mod removal;

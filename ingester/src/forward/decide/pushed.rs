@@ -48,7 +48,7 @@ pub(super) fn excerpt(mut stored: Stored, progress: &mut Progress) -> Excerpt {
         }
     }
     let excerpt = Excerpt::new(stored, points, mark, sent);
-    // Sources date a record of exemplars by its arrival, so the next step may find it again.
+    // Each source dates exemplars without a sample by their arrival, so the next step may find their record again.
     super::raise(&mut sent.records, &excerpt.mark.records);
     excerpt
 }

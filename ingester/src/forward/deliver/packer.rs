@@ -198,13 +198,16 @@ impl Packer {
         let routed = &mut self.routed[point.excerpt as usize];
         let series = &routed.slice.series[point.series as usize];
         let histogram = series.histograms.get(point.index as usize);
-        if histogram.is_some() && !settings.sends_histograms() {
-            return None;
-        }
-        if settings.remote.message == Version::V1
-            && histogram.is_some_and(|native| native.has_custom_buckets())
-        {
-            metrics.custom_buckets.inc();
+        let is_v1 = settings.remote.message == Version::V1;
+        if histogram.is_some_and(|native| {
+            !settings.sends_histograms() || is_v1 && native.has_custom_buckets()
+        }) {
+            metrics
+                .custom_buckets
+                .inc_by(settings.sends_histograms().into());
+            // A receiver refuses the exemplars of a series that it does not have.
+            let orphans = routed.exemplars.remove(&series.labels).unwrap_or_default();
+            metrics.relabeled[EXEMPLARS].inc_by(orphans.len() as u64);
             return None;
         }
         let route = routed.routes[point.series as usize].as_ref();
@@ -243,7 +246,20 @@ impl Packer {
         let row = (point.excerpt, point.row, route.is_report);
         self.row += u64::from(std::mem::replace(&mut self.last_row, row) != row);
         let lane = usize::from(route.lane);
-        self.lanes[lane].add(&entry, true, self.row);
+        if is_v1 && histogram.is_some() && !exemplars.is_empty() {
+            // Prometheus reads the exemplars of an entry before its histogram, and ignores them if the series is new.
+            self.lanes[lane].add(
+                &Entry {
+                    exemplars: &[],
+                    ..entry
+                },
+                true,
+                self.row,
+            );
+            self.lanes[lane].add(&entry, false, self.row);
+        } else {
+            self.lanes[lane].add(&entry, true, self.row);
+        }
         let extent = if point.is_single {
             Extent::Only(Single::Sample(point.sample.at))
         } else if routed.slice.group.is_pushed() {

@@ -30,6 +30,8 @@ pub(super) struct Log {
     pub(super) latency: Duration,
     samples: BTreeMap<Labels, Vec<Received>>,
     pub(super) n_exemplars: usize,
+    /// The numbers of floats, histograms and exemplars in each entry that was offered.
+    pub(super) entries: Vec<[usize; 3]>,
     pub(super) n_refusals: usize,
     n_busy: usize,
     pub(super) max_busy: usize,
@@ -68,6 +70,11 @@ impl Receiver {
                 is_refused |= labels.metric_name() == log.unwanted;
                 is_stalled |= labels.metric_name() == log.stalled;
                 n_exemplars += series.exemplars.len();
+                log.entries.push([
+                    series.samples.len(),
+                    series.histograms.len(),
+                    series.exemplars.len(),
+                ]);
                 let all = samples.entry(labels).or_default();
                 for sample in &series.samples {
                     if log.ignores_repeats && all.iter().any(|one| one.at == sample.at) {
