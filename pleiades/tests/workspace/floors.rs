@@ -17,7 +17,7 @@ const LAYERS: &[&[&str]] = &[
     ],
     &["proto", "config", "kv", "merge"],
     &["otlp", "runtime", "rules"],
-    &["harness", "web"],
+    &["harness", "web", "why"],
     &["cluster", "fetch", "operator"],
     &["archive"],
     &["discoverer", "ingester", "querier", "ruler"],
@@ -42,7 +42,7 @@ const HEAVY: &[(&str, &[&str])] = &[
     ("harness", &["loadtest"]),
 ];
 
-/// The dependencies that `rules` and the crates of the three lowest layers, which do no I/O, must not have.
+/// The dependencies that `rules`, `why` and the crates of the three lowest layers, which do no I/O, must not have.
 const IO_DEPENDENCIES: &[&str] = &["tokio", "hyper", "tonic", "axum", "serde"];
 
 fn metadata() -> Metadata {
@@ -97,7 +97,9 @@ fn heavy_dependencies_are_used_only_where_allowed() {
 #[test]
 fn the_lowest_layers_do_no_io() {
     for package in metadata().workspace_packages() {
-        if package.name != "rules" && layer(&package.name).is_none_or(|layer| layer > 2) {
+        if !["rules", "why"].contains(&package.name.as_str())
+            && layer(&package.name).is_none_or(|layer| layer > 2)
+        {
             continue;
         }
         for dependency in normal_dependencies(package) {

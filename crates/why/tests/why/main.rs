@@ -1,0 +1,5 @@
+//! Questions about small made-up services. Each has an hour of baseline, and then ten marked minutes.
+mod alerts;
+mod causes;
+mod expressions;
+mod world;
