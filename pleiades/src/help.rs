@@ -10,7 +10,7 @@ const GROUPS: &[(&str, &str)] = &[
         "Run one role of a cluster",
         "discoverer ingester querier ruler",
     ),
-    ("Query and send samples", "query push promql"),
+    ("Query and send samples", "query why push promql"),
     ("Check files and rules", "check test backtest promqltest"),
     ("Move from Prometheus and back", "import compare export"),
     ("Manage stored data", "usage backfill archive tsdb"),

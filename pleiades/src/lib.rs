@@ -28,6 +28,7 @@ use crate::{
     migrate::{compare, export, import},
     promtool::{
         backfill, backtest, check, debug, expression, promqltest, push, query, rule_tests, tsdb,
+        why,
     },
     run::{
         all, archive, certificates, flags, local, memory::WithMemory, ring, roles, scale, size,
@@ -102,6 +103,8 @@ enum Command {
         #[command(flatten)]
         client: client::ClientArgs,
     },
+    /// Name the labels that explain a spike or an alert.
+    Why(why::Why),
     /// Send samples to a receiver of remote write.
     Push {
         #[command(subcommand)]
@@ -204,6 +207,7 @@ pub async fn main() -> ExitCode {
         Command::TestAlert(args) => test_alert::run(args).await,
         Command::PromqlTest(args) => return promqltest::run(args).await,
         Command::Query { command, client } => query::run(command, &client).await,
+        Command::Why(args) => why::run(args).await,
         Command::Push { command, client } => push::run(command, &client).await,
         Command::Promql(command) => expression::run(command),
         Command::Debug(args) => debug::run(args).await,

@@ -10,3 +10,4 @@ pub(crate) mod query;
 pub(crate) mod rule_files;
 pub(crate) mod rule_tests;
 pub(crate) mod tsdb;
+pub(crate) mod why;

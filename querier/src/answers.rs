@@ -12,6 +12,7 @@ mod queries;
 mod senders;
 mod teams;
 mod usage;
+mod why;
 
 use std::collections::BTreeMap;
 
@@ -21,6 +22,7 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 
 pub use self::{
     archive::*, cluster::*, discovery::*, history::*, queries::*, senders::*, teams::*, usage::*,
+    why::*,
 };
 
 // A whole number is written without a fraction, since clients may read it as an integer.

@@ -45,3 +45,4 @@ mod tools;
 mod traces;
 mod tutorial;
 mod usage;
+mod why;

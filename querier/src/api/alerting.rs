@@ -6,3 +6,4 @@ pub(super) mod replay;
 pub(super) mod routing;
 pub(super) mod rule_check;
 pub(super) mod rules;
+pub(super) mod why;

@@ -12,7 +12,7 @@ use schemars::{JsonSchema, Schema, SchemaGenerator};
 
 use super::{
     Api,
-    alerting::{backfill, backtest, routing, rule_check, rules},
+    alerting::{backfill, backtest, routing, rule_check, rules, why},
     common::admission,
     costs::{cardinality, drop, tsdb, usage},
     openapi,
@@ -164,6 +164,8 @@ pub(super) fn all() -> Vec<Route> {
         route(Read, FORM, "/api/v1/rules/backtest", backtest::backtest, "Says when alerting rules would have fired.")
             .takes("rules[] file[] group start! end index threshold[] for[] limit progress").answers::<answers::Backtest>(),
         route(Read, FORM, "/api/v1/rules/check", rule_check::check, "Lists the selectors and joins of rules that match nothing.").takes("rules[] file[] ignore_unknown_fields progress").answers::<answers::Check>(),
+        route(Read, FORM, "/api/v1/why", why::why, "Names the labels that explain a change of an expression, or an alert.")
+            .takes("query alert match start end baseline time id").answers::<answers::Why>(),
         route(Read, GET, "/api/v1/alerts", rules::alerts, "Lists the active alerts."),
         route(Read, GET, "/api/v1/alerts/routing", routing::routing, "Lists the receivers and silences of alerts."),
         route(Status, GET, "/api/v1/alertmanagers", rules::alertmanagers, "Lists the Alertmanagers."),

@@ -1,4 +1,4 @@
-//! Backtests and checks against a server that has no calls for them. They run in this process, by its queries.
+//! Backtests, checks and `why` against a server that has no calls for them. They run in this process, by its queries.
 use std::collections::BTreeSet;
 
 use anyhow::{Context as _, anyhow, bail};
@@ -19,7 +19,7 @@ use crate::api::{self, Api, items, text};
 
 /// Returns the data with which a querier would answer the call at `path`.
 pub(super) async fn answer(api: &Api, path: &str, form: &Form) -> anyhow::Result<Value> {
-    if !["rules/backtest", "rules/check"].contains(&path) {
+    if !["rules/backtest", "rules/check", "why"].contains(&path) {
         bail!(
             "the server has no /api/v1/{path}: --url must be a querier of this release or `pleiades all`"
         );
@@ -27,11 +27,14 @@ pub(super) async fn answer(api: &Api, path: &str, form: &Form) -> anyhow::Result
     api.get("query?query=1")
         .await
         .context("--url must be Pleiades or Prometheus")?;
-    let (config, options) = settings(api).await;
     let mut params = Vec::from_iter(
         form.iter()
             .map(|(name, value)| ((*name).to_owned(), value.clone())),
     );
+    if path == "why" {
+        return explain(api, params).await;
+    }
+    let (config, options) = settings(api).await;
     if !form.iter().any(|(name, _)| *name == "rules[]") {
         params.extend(
             items(&api.get("rules").await?["groups"])
@@ -48,6 +51,33 @@ pub(super) async fn answer(api: &Api, path: &str, form: &Form) -> anyhow::Result
     Ok(serde_json::from_str(
         &data.map_err(|error| anyhow!(error))?,
     )?)
+}
+
+/// Returns the data of `/api/v1/why`.
+async fn explain(api: &Api, params: Vec<(String, String)>) -> anyhow::Result<Value> {
+    let loaded = api
+        .get("rules?exclude_alerts=true")
+        .await
+        .unwrap_or_else(|error| {
+            crate::print_error(&format!(
+                "warning: the rules of the server are unknown: {error:#}"
+            ));
+            Value::Null
+        });
+    let rules = items(&loaded["groups"])
+        .iter()
+        .flat_map(|group| items(&group["rules"]));
+    let rules = Vec::from_iter(rules.map(|rule| why::Rule {
+        name: text(&rule["name"]).to_owned(),
+        is_alerting: rule["type"] == "alerting",
+        expr: text(&rule["query"]).to_owned(),
+        labels: api::labels(&rule["labels"]),
+    }));
+    let history = RemoteHistory::new(api, QueryOptions::default());
+    let replay = LocalReplay::new(params, &history, &Config::default());
+    let data =
+        tokio::task::block_in_place(|| replay.why(&rules)).map_err(|error| anyhow!(error))?;
+    Ok(serde_json::from_str(&data)?)
 }
 
 /// Returns the global settings of the server, or else the defaults of Prometheus.

@@ -1,4 +1,4 @@
-//! The answers of `/rules/backtest` and `/rules/check` without a querier, for programs that read the history of another server.
+//! The answers of `/rules/backtest`, `/rules/check` and `/why` without a querier, for programs that read the history of another server.
 use std::sync::Arc;
 
 use rules::{check::LabelLists, replay::History};
@@ -48,6 +48,15 @@ impl<'a> LocalReplay<'a> {
     /// The error text of the HTTP API.
     pub fn check(&self, labels: &LabelLists<'_>) -> Result<String, String> {
         rule_check::problems(&self.call(), labels).map_err(|error| error.message)
+    }
+
+    /// Names the labels that explain a change. `rules` are those of the server.
+    ///
+    /// # Errors
+    /// The error text of the HTTP API.
+    pub fn why(&self, rules: &[why::Rule]) -> Result<String, String> {
+        let answer = super::why::explain(&self.call(), rules).map_err(|error| error.message)?;
+        Ok(crate::answers::to_json(&answer))
     }
 
     fn call(&self) -> Call<'_> {

@@ -72,6 +72,25 @@ async fn groups(api: &Api) -> Result<Groups, ApiError> {
     Ok(Groups { groups, warnings })
 }
 
+/// Returns the alerting rules that `/rules` shows to the caller.
+pub(super) async fn alerting_rules(api: &Api) -> Result<Vec<why::Rule>, ApiError> {
+    let all = groups(api)
+        .await?
+        .groups
+        .into_iter()
+        .flat_map(|group| group.rules);
+    let convert = |rule: v1::Rule| why::Rule {
+        labels: labels(&rule.labels),
+        name: rule.name,
+        is_alerting: true,
+        expr: rule.query,
+    };
+    Ok(all
+        .filter(|rule| rule.alerting.is_some())
+        .map(convert)
+        .collect())
+}
+
 /// Removes the alerts of other teams from `rule`. Returns true if its labels, or those of an alert, are the caller's own.
 fn keep_visible(rule: &mut v1::Rule, visible: &Visible) -> bool {
     let is_own = visible.has(&labels(&rule.labels));

@@ -1,0 +1,177 @@
+//! `pleiades why`: names the labels that explain a change.
+use anyhow::bail;
+use model::{Matcher, Millis, Timestamp, format_duration, parse_duration};
+use querier::answers::{self, Cause, CauseKind, Number, Reference, RelatedMetric, Verdict};
+
+use super::rule_files;
+use crate::{
+    api::{Api, selector_of},
+    client::ClientArgs,
+    table::{Align, table},
+    time::{date, timestamp},
+};
+
+/// The text has so many labels of the ranking.
+const MAX_LABELS: usize = 8;
+
+/// The arguments of `why`.
+#[derive(Debug, clap::Args)]
+pub(crate) struct Why {
+    /// A querier, `pleiades all` or a Prometheus.
+    #[arg(long)]
+    url: String,
+    /// When the change began: 2026-11-23T10:00:00Z, or seconds since 1970. For an alert, the default is when it became active.
+    #[arg(long, value_parser = timestamp, required_unless_present = "alert")]
+    start: Option<Timestamp>,
+    /// The end of the marked time, if it is not now.
+    #[arg(long, value_parser = timestamp, requires = "start")]
+    end: Option<Timestamp>,
+    /// How much time before the start shows what is usual. The default is the length of the marked time, and at least 1h.
+    #[arg(long, value_parser = parse_duration)]
+    baseline: Option<Millis>,
+    /// The name of an alert, in place of an expression.
+    #[arg(long, value_name = "NAME", conflicts_with = "expr")]
+    alert: Option<String>,
+    /// Chooses one alert, or some results of the expression, such as {job="api"}.
+    #[arg(long = "match", value_name = "LABELS")]
+    labels: Option<String>,
+    /// Print the answer of the API.
+    #[arg(long)]
+    json: bool,
+    /// The PromQL expression whose value has changed.
+    #[arg(required_unless_present = "alert")]
+    expr: Option<String>,
+    #[command(flatten)]
+    client: ClientArgs,
+}
+
+pub(crate) async fn run(args: Why) -> anyhow::Result<()> {
+    let seconds = |at: Timestamp| at.as_seconds().to_string();
+    let given = [
+        ("query", args.expr),
+        ("alert", args.alert),
+        ("match", args.labels),
+        ("start", args.start.map(seconds)),
+        ("end", args.end.map(seconds)),
+        ("baseline", args.baseline.map(format_duration)),
+    ];
+    let form = given
+        .into_iter()
+        .filter_map(|(name, value)| Some((name, value?)))
+        .collect();
+    let api = Api::new(&args.client, &args.url)?.only_looking();
+    let data = rule_files::send(&api, "why", &form).await?;
+    if args.json {
+        crate::print(&data.to_string());
+        return Ok(());
+    }
+    let answer: answers::Why = rule_files::parse(&data)?;
+    for warning in &answer.warnings {
+        crate::print_error(&format!(
+            "warning: {}",
+            warning.replace(char::is_control, " ")
+        ));
+    }
+    rule_files::print_lines(lines(&answer)?);
+    Ok(())
+}
+
+fn lines(answer: &answers::Why) -> anyhow::Result<Vec<String>> {
+    let reason = answer.reason.as_deref().unwrap_or_default();
+    let findings = match answer.verdict {
+        Verdict::Explained => answer.causes.iter().flat_map(cause).collect(),
+        Verdict::Unexplained => vec!["No label explains this.".to_owned()],
+        Verdict::Unchanged => vec!["Nothing changed beyond the usual noise.".to_owned()],
+        Verdict::NoData => bail!("there is nothing to compare: {reason}"),
+        Verdict::Unsupported => bail!("cannot take the expression apart: {reason}"),
+    };
+    let level = |value: Option<Number>, period: &answers::Period| {
+        format!(
+            "  {} from {} to {}",
+            number(value),
+            date(period.start.time()),
+            date(period.end.time())
+        )
+    };
+    let mut lines = vec![
+        answer.query.clone(),
+        level(answer.before, &answer.baseline),
+        level(answer.after, &answer.marked),
+        String::new(),
+    ];
+    lines.extend(findings);
+    if !answer.causes.is_empty() {
+        let ranks = answer
+            .labels
+            .iter()
+            .take(MAX_LABELS)
+            .map(|label| format!("{} {}", label.name, percent(label.share)));
+        lines.extend([
+            String::new(),
+            format!("By label: {}", Vec::from_iter(ranks).join(", ")),
+        ]);
+    }
+    if !answer.related.is_empty() {
+        let columns = [
+            ("ALSO CHANGED THERE", Align::Left),
+            ("VALUE", Align::Right),
+            ("USUAL", Align::Right),
+            ("", Align::Left),
+        ];
+        lines.push(String::new());
+        lines.extend(
+            table(columns, &Vec::from_iter(answer.related.iter().map(row)))
+                .lines()
+                .map(str::to_owned),
+        );
+    }
+    Ok(lines)
+}
+
+fn cause(cause: &Cause) -> [String; 2] {
+    let [before, after] = [cause.before, cause.after].map(number);
+    let matchers = Vec::from_iter(
+        cause
+            .labels
+            .iter()
+            .map(|(name, value)| Matcher::equal(name, value)),
+    );
+    let what = match cause.kind {
+        CauseKind::Changed => format!("it went from {before} to {after}"),
+        CauseKind::Appeared => format!("it is new, and its value is {after}"),
+        CauseKind::Vanished => format!("it had {before}, and is gone"),
+        CauseKind::Mix => format!("its share of the traffic went from {before} to {after}"),
+    };
+    [
+        format!(
+            "{} explains {} of the change: {what}.",
+            selector_of(&matchers),
+            percent(cause.share)
+        ),
+        format!("  {}", cause.query),
+    ]
+}
+
+fn row(related: &RelatedMetric) -> [String; 4] {
+    let reference = match related.reference {
+        Reference::OtherTargets => "on other targets",
+        Reference::Yesterday => "yesterday",
+        Reference::Before => "before",
+    };
+    [
+        related.metric.replace(char::is_control, " "),
+        number(Some(related.value)),
+        number(Some(related.usual)),
+        reference.to_owned(),
+    ]
+}
+
+fn percent(share: Number) -> String {
+    format!("{:.0} %", share.0 * 100.0)
+}
+
+/// Rounds to four significant digits, which tell an availability of 0.9995 from 1.
+fn number(value: Option<Number>) -> String {
+    let rounded = value.and_then(|Number(value)| format!("{value:.3e}").parse::<f64>().ok());
+    rounded.map_or_else(|| "no value".to_owned(), |value| value.to_string())
+}
