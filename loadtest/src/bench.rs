@@ -29,6 +29,7 @@ mod server;
 mod system;
 mod teams;
 mod upkeep;
+mod why;
 
 use std::path::PathBuf;
 
@@ -64,6 +65,8 @@ pub enum Command {
     Otlp(otlp::Args),
     /// Measure the backtest of an alerting rule.
     Backtest(backtest::Args),
+    /// Measure the search for the labels that explain a spike, in a cluster.
+    Why(why::Args),
     /// Measure the time and the memory of compacting, copying and sealing a day of one large target.
     Upkeep(upkeep::Args),
     /// Measure the packs of a stored day: size, CPU time, and the downloads of queries.
@@ -157,6 +160,7 @@ pub async fn run(command: Command) -> anyhow::Result<()> {
         Command::Push(args) => push::run(args).await,
         Command::Query(args) => query::run(args).await,
         Command::Send(args) => send::run(args).await,
+        Command::Why(args) => why::run(args).await,
         Command::Backtest(args) => backtest::run(args).await,
         Command::Otlp(args) => otlp::run(args).await,
         Command::Upkeep(args) => upkeep::run(args).await,

@@ -6,6 +6,8 @@
 //! ```
 mod configuration;
 mod history;
+#[cfg(test)]
+mod seeded_faults;
 mod servers;
 mod shop;
 mod traffic;

@@ -61,6 +61,7 @@ fn job(workload: Workload, kubernetes: SocketAddr) -> String {
       - {{source_labels: [__meta_kubernetes_namespace], target_label: namespace}}
       - {{source_labels: [__meta_kubernetes_pod_name], target_label: instance}}
       - {{source_labels: [__meta_kubernetes_pod_node_name], target_label: node}}
+      - {{source_labels: [__meta_kubernetes_pod_label_topology_kubernetes_io_zone], target_label: zone}}
       - {{source_labels: [__meta_kubernetes_pod_label_version], target_label: version}}
       - {{source_labels: [__meta_kubernetes_pod_label_app], target_label: job}}
 "#

@@ -59,7 +59,7 @@ fn start_pod(pod: Pod) -> io::Result<Value> {
     let (socket, address) = bind()?;
     let workload = pod.workload;
     let object = json!({
-        "metadata": {"name": pod.name, "namespace": workload.namespace, "labels": {"app": workload.app, "version": workload.version}},
+        "metadata": {"name": pod.name, "namespace": workload.namespace, "labels": {"app": workload.app, "version": workload.version, "topology.kubernetes.io/zone": pod.zone}},
         "spec": {"nodeName": pod.node, "containers": [{"name": workload.app, "ports": [{"name": "metrics", "containerPort": address.port()}]}]},
         "status": match workload.fault {
             Fault::Pending => json!({"phase": "Pending"}),

@@ -71,6 +71,7 @@ pub(super) struct Pod {
     pub(super) workload: Workload,
     pub(super) name: String,
     pub(super) node: String,
+    pub(super) zone: &'static str,
     /// The start of the demo.
     start: Timestamp,
     process: Process,
@@ -88,6 +89,7 @@ pub(super) fn pods(start: Timestamp) -> Vec<Pod> {
             suffix(&number.to_string())
         ),
         node: format!("node-{}", 1 + number % (N_NODES - 1)),
+        zone: ["eu-a", "eu-b", "eu-c"][number % 3],
         process: Process::new(workload, number),
         workload,
         start,
@@ -109,6 +111,7 @@ impl Pod {
             ("version", self.workload.version),
             ("instance", &self.name),
             ("node", &self.node),
+            ("zone", self.zone),
         ])
     }
 

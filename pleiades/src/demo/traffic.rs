@@ -13,10 +13,28 @@ const BOUNDS: [&str; 9] = [
 /// A pod of the bad release has a series for each of this many orders.
 const N_ORDERS: usize = 500;
 
+/// A path that a process serves.
+#[derive(Clone, Copy)]
+pub(super) struct Route {
+    pub(super) path: &'static str,
+    /// Its share of the requests.
+    pub(super) traffic: f64,
+    /// How often its requests fail in good times, as a multiple of the mean.
+    pub(super) failures: f64,
+}
+
+#[rustfmt::skip]
+pub(super) const ROUTES: [Route; 3] = [
+    Route { path: "/items", traffic: 0.6, failures: 0.5 },
+    Route { path: "/cart",  traffic: 0.3, failures: 1.0 },
+    Route { path: "/pay",   traffic: 0.1, failures: 4.0 },
+];
+
 /// A process that serves HTTP requests.
 pub(super) struct Process {
     workload: Workload,
     seed: f64,
+    pub(super) routes: [Route; 3],
     /// The paths of its requests to other services.
     paths: Vec<String>,
     /// The time up to which `totals` count.
@@ -36,6 +54,7 @@ impl Process {
         Self {
             workload,
             seed: number as f64,
+            routes: ROUTES,
             paths,
             time: workload.since,
             totals: Vec::new(),
@@ -65,12 +84,14 @@ impl Process {
             _ => 0.0,
         };
         let requests = rate * (1.0 + 0.4 * ((time + 2.0 * HOUR) / DAY * TAU).cos()) * noise(1.0);
-        let failures = requests * (latency * 0.06 * noise(3.0) + 0.11 * trouble);
         let median = latency * noise(4.0) * (1.0 + 11.0 * trouble);
         let hundredths = |seconds: f64| (seconds * 100.0).round() / 100.0;
 
-        emit("http_requests_total", &[("code", "200")], count(requests - failures).round());
-        emit("http_requests_total", &[("code", "500")], count(failures).round());
+        for Route { path, traffic, failures } in self.routes {
+            let failing = latency * 0.06 * noise(3.0) * failures + 0.11 * trouble;
+            emit("http_requests_total", &[("code", "200"), ("route", path)], count(requests * traffic * (1.0 - failing)).round());
+            emit("http_requests_total", &[("code", "500"), ("route", path)], count(requests * traffic * failing).round());
+        }
         let mut n_observed = 0.0;
         let mut faster = 0.0;
         for bound in BOUNDS {
@@ -90,6 +111,7 @@ impl Process {
         emit("container_cpu_usage_seconds_total", &[("container", app)], hundredths(count(requests.sqrt() * 0.03 * (1.0 + 0.3 * trouble))));
         emit("container_memory_working_set_bytes", &[("container", app)], ((1.4e8 + rate * 3e5) * noise(7.0) * (1.0 + 1.8 * trouble)).round());
         emit("db_pool_connections_in_use", &[], (12.0 * noise(8.0) + 45.0 * trouble).min(50.0).round());
+        emit("db_pool_wait_seconds", &[], ((1.2 * noise(11.0) + 420.0 * trouble) * 10.0).round() / 1e4);
         emit("go_goroutines", &[], (210.0 * noise(9.0) + 1400.0 * trouble).round());
         emit("process_open_fds", &[], (90.0 * noise(10.0)).round());
     }
