@@ -31,13 +31,12 @@ impl PostableAlert {
         config: &Config,
     ) -> Option<Self> {
         let labels = outgoing_labels(&alert.labels, config)?;
-        let expr: String = byte_serialize(expr.as_bytes()).collect();
         Some(Self {
             labels: label_map(&labels),
             annotations: label_map(&alert.annotations),
             starts_at: rfc3339(alert.starts_at),
             ends_at: rfc3339(alert.ends_at),
-            generator_url: format!("{external_url}/graph?g0.expr={expr}&g0.tab=1"),
+            generator_url: link(alert, expr, external_url),
         })
     }
 
@@ -49,6 +48,17 @@ impl PostableAlert {
             ..self.clone()
         })
     }
+}
+
+/// Returns the link of Prometheus, with further parameters by which the web UI finds the alert and explains it.
+///
+/// A hash stands for the labels, so that the link has none that relabeling has removed.
+fn link(alert: &Notification, expr: &str, external_url: &str) -> String {
+    let [expr, name] = [expr, alert.labels.value("alertname")]
+        .map(|text| String::from_iter(byte_serialize(text.as_bytes())));
+    let id = alert.labels.stable_hash();
+    let time = alert.starts_at.as_seconds();
+    format!("{external_url}/graph?g0.expr={expr}&g0.tab=1&alert={name}&id={id:x}&time={time}")
 }
 
 /// Adds the external labels of `config` to those of an alert and applies its relabeling rules. `None` if they drop the alert.
@@ -90,7 +100,7 @@ mod tests {
         let mut config = Config::default();
         config.global.external_labels = Labels::from_pairs([("cluster", "x"), ("job", "not this")]);
         let notification = PostableAlert::new(&alert, "up == 0", "http://p", &config).unwrap();
-        expect_test::expect![[r#"{"labels":{"alertname":"Down","cluster":"x","job":"a","replica":"1"},"annotations":{"summary":"it is down"},"startsAt":"2015-06-23T13:19:44.128Z","endsAt":"2015-06-23T13:19:44.128Z","generatorURL":"http://p/graph?g0.expr=up+%3D%3D+0&g0.tab=1"}"#]]
+        expect_test::expect![[r#"{"labels":{"alertname":"Down","cluster":"x","job":"a","replica":"1"},"annotations":{"summary":"it is down"},"startsAt":"2015-06-23T13:19:44.128Z","endsAt":"2015-06-23T13:19:44.128Z","generatorURL":"http://p/graph?g0.expr=up+%3D%3D+0&g0.tab=1&alert=Down&id=718f14e3005e66f&time=1435065584.128"}"#]]
             .assert_eq(&serde_json::to_string(&notification).unwrap());
     }
 }

@@ -6,9 +6,11 @@ import type { Unit } from "../core/format";
 import type { Range } from "../core/range";
 import { isDark } from "../core/theme";
 import { isUtc } from "../core/clock";
+import type { Subject } from "../core/why";
 import type { Line } from "./lines";
-import { dataOf, optionsOf, type PlotInput } from "./plot";
+import { dataOf, optionsOf, takeSelection, type PlotInput } from "./plot";
 import { Tooltip, type Hover } from "./Tooltip";
+import { WhyButton } from "./WhyButton";
 
 export function useWidth(): [RefObject<HTMLDivElement | null>, number] {
   const box = useRef<HTMLDivElement>(null);
@@ -37,21 +39,24 @@ export function Chart(props: {
   holes?: Range[];
   marks?: PlotInput["marks"];
   limit?: PlotInput["limit"];
-  /** The chart does not follow the range in view, and its axis has a fixed width so that rows below can line up with it. */
-  hasOwnRange?: boolean;
+  shaded?: Range;
+  /** What "Why this change?" asks about, after a range was dragged. */
+  subject?: Subject;
+  /** Takes a dragged range. Such a chart does not follow the range in view, and its axis has a fixed width so that rows below can line up with it. */
+  onMark?: (range: Range) => void;
   /** The key of the line that stands out. */
   focus?: string | null;
 }) {
   const [box, width] = useWidth();
   const plot = useRef<uPlot | null>(null);
   const [hover, setHover] = useState<Hover | null>(null);
-  const { times, lines, range, unit, height = 240, stacked = false, log = false, limit } = props;
+  const { times, lines, range, unit, height = 240, stacked = false, log = false, limit, shaded, onMark } = props;
   const holes = props.holes ?? NONE;
   const marks = props.marks ?? NONE;
   const input = useMemo<PlotInput>(
     // The largest lines come first, and are drawn over the others.
-    () => ({ times, lines: stacked ? lines : lines.toReversed(), range, unit, stacked, log, holes, marks, limit }),
-    [times, lines, range.start, range.end, unit, stacked, log, holes, marks, limit?.value],
+    () => ({ times, lines: stacked ? lines : lines.toReversed(), range, unit, stacked, log, holes, marks, limit, shaded }),
+    [times, lines, range.start, range.end, unit, stacked, log, holes, marks, limit?.value, shaded],
   );
   useLayoutEffect(() => {
     const element = box.current;
@@ -60,8 +65,9 @@ export function Chart(props: {
     plot.current?.destroy();
     const onHover = (self: uPlot) => setHover(hoverOf(self));
     const options = optionsOf(input, { width, height }, onHover);
-    if (props.hasOwnRange) {
-      options.cursor = { y: false, points: { show: false }, drag: { x: false, y: false } };
+    if (onMark) {
+      options.cursor = { y: false, points: { show: false }, drag: { x: true, y: false, setScale: false } };
+      options.hooks = { ...options.hooks, setSelect: [(self) => takeSelection(self, onMark)] };
       Object.assign(options.axes?.[1] ?? {}, { size: 72 });
     }
     const next = new uPlot(options, dataOf(input), element);
@@ -83,8 +89,11 @@ export function Chart(props: {
     plot.current?.setSeries(at < 0 ? null : at + 1, { focus: true });
   }, [focus, input]);
   return (
-    <div class="chart" style={{ height: `${height}px` }} ref={box} role="img" aria-label={props.label}>
-      {hover && plot.current && <Tooltip hover={hover} plot={plot.current} input={input} />}
+    <div class="chart">
+      <div style={{ height: `${height}px` }} ref={box} role="img" aria-label={props.label}>
+        {hover && plot.current && <Tooltip hover={hover} plot={plot.current} input={input} />}
+      </div>
+      {props.subject && <WhyButton subject={props.subject} />}
     </div>
   );
 }

@@ -1,7 +1,7 @@
 // The settings of uPlot: one look for all charts.
 import uPlot from "uplot";
 import type { Unit } from "../core/format";
-import { move, show, view, zoomBack, type Range } from "../core/range";
+import { marked, move, show, view, zoomBack, type Range } from "../core/range";
 import { color } from "../core/theme";
 import { axisFormat, increments, timeAxis, zoned } from "./axis";
 import type { Line } from "./lines";
@@ -18,6 +18,8 @@ export interface PlotInput {
   holes: Range[];
   /** Changes, which are named at the top. */
   marks: { at: number; text: string }[];
+  /** A time with a tinted ground. */
+  shaded?: Range | undefined;
   limit?: { value: number; text: string } | undefined;
 }
 
@@ -71,7 +73,7 @@ export function optionsOf(input: PlotInput, size: { width: number; height: numbe
     hooks: {
       setCursor: [onHover],
       setSelect: [zoomToSelection],
-      drawAxes: [(plot) => hatch(plot, input.holes)],
+      drawAxes: [(plot) => shade(plot, input.shaded), (plot) => hatch(plot, input.holes)],
       draw: [(plot) => drawLimit(plot, input.limit, font), (plot) => drawMarks(plot, input.marks, font)],
     },
   };
@@ -121,11 +123,19 @@ export function cursor(): uPlot.Cursor {
 }
 
 export function zoomToSelection(plot: uPlot): void {
+  takeSelection(plot, (range) => {
+    show(range);
+    marked.value = range;
+  });
+}
+
+/** Clears the range that was dragged, and passes it to `use`. */
+export function takeSelection(plot: uPlot, use: (range: Range) => void): void {
   const { left, width } = plot.select;
   if (width < 4) return;
   const range = { start: plot.posToVal(left, "x"), end: plot.posToVal(left + width, "x") };
   plot.setSelect({ left: 0, top: 0, width: 0, height: 0 }, false);
-  show(range);
+  use(range);
 }
 
 /** Moves the range with the pointer. */
@@ -144,6 +154,17 @@ function pan(plot: uPlot, from: MouseEvent): void {
 
 function faded(stroke: string): string {
   return stroke.replace("rgb(", "rgba(").replace(")", ", 0.28)");
+}
+
+function shade(plot: uPlot, range: Range | undefined): void {
+  if (!range) return;
+  const { ctx, bbox } = plot;
+  const x = (time: number): number => Math.min(Math.max(plot.valToPos(time, "x", true), bbox.left), bbox.left + bbox.width);
+  ctx.save();
+  ctx.globalAlpha = 0.07;
+  ctx.fillStyle = color("--touch");
+  ctx.fillRect(x(range.start), bbox.top, Math.max(x(range.end) - x(range.start), 2), bbox.height);
+  ctx.restore();
 }
 
 /** Marks the ground where data is missing. */

@@ -46,7 +46,9 @@ export const place = signal(current());
 function current(): Place {
   const name = location.pathname.split("/").pop() ?? "";
   const page = OTHER_NAMES[name] ?? (name in PAGES || name === "licenses" ? (name as Page) : "");
-  return { page, name, params: new URLSearchParams(location.search) };
+  const params = new URLSearchParams(location.search);
+  // The link in a notification is that of Prometheus, and also names its alert.
+  return { page: name === "graph" && params.has("alert") ? "explore" : page, name, params };
 }
 
 /** Returns the relative URL of a page with the team and the time range in view. */

@@ -34,6 +34,10 @@ export const view = computed<Range>(() => {
   return { start: end - span.value, end };
 });
 
+/** The range that was dragged in a chart, until the range in view or the page changes again. */
+export const marked = signal<Range | null>(null);
+computed(() => `${place.value.page} ${span.value} ${fixedEnd.value}`).subscribe(() => (marked.value = null));
+
 const earlier: Range[] = [];
 
 /** Shows `seconds` up to the present. */

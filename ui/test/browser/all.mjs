@@ -5,6 +5,7 @@ import { startDemo, withCluster } from "./cluster.mjs";
 import { backtests } from "./backtests.mjs";
 import { claims } from "./claims.mjs";
 import { essentials } from "./essentials.mjs";
+import { explanations } from "./explanations.mjs";
 import { oneProcess } from "./oneProcess.mjs";
 import { pages } from "./pages.mjs";
 import { queries } from "./queries.mjs";
@@ -40,7 +41,7 @@ const failures = {
 test("the demo", (parent) =>
   withCluster(async (cluster) => {
     await startDemo(cluster);
-    await runChecks(parent, cluster, { ...essentials, ...backtests, ...pages, ...queries, ...failures });
+    await runChecks(parent, cluster, { ...essentials, ...explanations, ...backtests, ...pages, ...queries, ...failures });
   }));
 
 test("the cluster of make run", (parent) =>

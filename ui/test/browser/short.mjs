@@ -4,6 +4,7 @@ import { startDemo, withCluster } from "./cluster.mjs";
 import { backtests } from "./backtests.mjs";
 import { claims } from "./claims.mjs";
 import { essentials } from "./essentials.mjs";
+import { explanations } from "./explanations.mjs";
 import { oneProcess } from "./oneProcess.mjs";
 import { runChecks } from "./session.mjs";
 import { teams } from "./teams.mjs";
@@ -11,7 +12,7 @@ import { teams } from "./teams.mjs";
 test("the demo", (parent) =>
   withCluster(async (cluster) => {
     await startDemo(cluster);
-    await runChecks(parent, cluster, { ...essentials, ...backtests });
+    await runChecks(parent, cluster, { ...essentials, ...explanations, ...backtests });
   }));
 
 test("pleiades all", oneProcess);

@@ -11,6 +11,7 @@ export const VIEWS = {
   query: [`${queryPath(ERRORS, DURATIONS)}&g1.tab=heatmap`, "Yesterday"],
   table: ["/graph?g0.expr=container_memory_working_set_bytes&g0.tab=1", "These series share"],
   explore: ["/explore?namespace=checkout&job=checkout-api&split=version", "differ from yesterday"],
+  why: ["/explore?alert=HighErrorRate", "differs by version"],
   targets: ["/targets?missing=search-indexer", "comes closest"],
   alerts: ["/alerts", "times this week"],
   backtest: [`/alerts?${new URLSearchParams({ rule: ERROR_RULE, days: 1, threshold: 4, for: "15m" })}`, "Changed"],

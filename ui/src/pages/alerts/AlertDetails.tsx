@@ -8,13 +8,13 @@ import { isAdmin } from "../../core/caller";
 import { quantity } from "../../core/format";
 import { quote } from "../../core/labels";
 import { useLoad } from "../../core/load";
-import { link } from "../../core/place";
 import { overTime } from "../../core/promql";
 import { view } from "../../core/range";
 import type { Alert, Rule } from "../../core/rules";
 import { aligned, niceStep } from "../../core/step";
 import type { Threshold } from "../../core/threshold";
 import { unitOf } from "../../core/units";
+import { alertSubject, whyLink } from "../../core/why";
 
 /** Returns the URL of the first Alertmanager, if there is one. */
 async function managerUrl(signal: AbortSignal): Promise<string | undefined> {
@@ -54,7 +54,7 @@ export function AlertDetails({ alert, rule, threshold }: { alert: Alert; rule: R
         </p>
         <pre class="expression">{rule.query}</pre>
         <p class="bar">
-          <a class="button" href={link("query", { "g0.expr": expression })}>
+          <a class="button" href={whyLink(alertSubject(alert.labels))}>
             Look into it
           </a>
           {manager && (
@@ -77,6 +77,7 @@ export function AlertDetails({ alert, rule, threshold }: { alert: Alert; rule: R
           range={data.range}
           unit={unit}
           height={170}
+          subject={alertSubject(alert.labels)}
           limit={threshold && { value: threshold.limit, text: `${threshold.operator} ${quantity(threshold.limit, unit)}` }}
         />
       )}

@@ -7,7 +7,7 @@ import { link, param, place, setParams } from "../../core/place";
 import { now, refreshes } from "../../core/range";
 import { matches } from "../../core/search";
 import { Answer, Filter, Note, Segments, Skeleton } from "../../parts/basics";
-import { MetricLabels } from "./MetricLabels";
+import { MetricSavings } from "./MetricSavings";
 import { Savings } from "./Savings";
 import { findingOf, growthBy, growthOfMetrics, loadEntries, loadTotals, type By, type Entry } from "./series";
 import { dayOfRead, hasRecords, loadUsage, notReadSince, recordedTime, type MetricUsage, type Recording, type State, type Usage } from "./usage";
@@ -147,9 +147,7 @@ export function Cardinality() {
         {usage && <Caveats usage={usage} />}
       </section>
       {details && (report.data || report.error) && (
-        <Savings key={chosen} title={<code>{chosen}</code>} metrics={[chosen]} total={totals.nSeries} isOwn={usage?.metrics.get(chosen)?.state === "own"}>
-          <MetricLabels name={chosen} />
-        </Savings>
+        <MetricSavings key={chosen} metric={chosen} hasGrown={(growth?.get(chosen) ?? 0) > details.series / 10} total={totals.nSeries} isOwn={usage?.metrics.get(chosen)?.state === "own"} />
       )}
       {!details && isAllUnused && <Savings title={`Without ${count(idle.length, "unused metric")}`} metrics={idle.map(({ name }) => name)} total={totals.nSeries} />}
     </>

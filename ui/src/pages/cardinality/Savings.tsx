@@ -12,9 +12,9 @@ import { dayOfRead, hasRecords, loadDropEffect, recordedTime, type DropEffect, t
 const FEW = 6;
 
 /** `children` follow the figures. Metrics that Pleiades writes itself (`isOwn`) cannot be dropped. */
-export function Savings(props: { title: ComponentChildren; metrics: string[]; total: number; isOwn?: boolean; children?: ComponentChildren }): JSX.Element {
-  const { metrics, total, isOwn } = props;
-  const { data: effect, error } = useLoad(isOwn ? null : JSON.stringify([metrics, refreshes.value]), (signal) => loadDropEffect(metrics, signal));
+export function Savings(props: { title: ComponentChildren; metrics: string[]; job?: string | undefined; total: number; isOwn?: boolean; children?: ComponentChildren }): JSX.Element {
+  const { metrics, job, total, isOwn } = props;
+  const { data: effect, error } = useLoad(isOwn ? null : JSON.stringify([metrics, job, refreshes.value]), (signal) => loadDropEffect(metrics, job, signal));
   return (
     <Panel class="save" title="What would I save?" label="Savings">
       <div class="body">

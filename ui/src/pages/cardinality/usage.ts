@@ -74,15 +74,16 @@ export async function loadUsage(signal: AbortSignal): Promise<Usage> {
   return { ...data, metrics: new Map(data.metrics.map((metric) => [metric.name, metric])), warnings };
 }
 
-export async function loadDropEffect(metrics: string[], signal: AbortSignal): Promise<DropEffect> {
-  const { data, warnings } = await post<DropEffect>("status/usage/drop", { "match[]": selectorOf(metrics), days: DAYS }, signal);
+export async function loadDropEffect(metrics: string[], job: string | undefined, signal: AbortSignal): Promise<DropEffect> {
+  const { data, warnings } = await post<DropEffect>("status/usage/drop", { "match[]": selectorOf(metrics, job), days: DAYS }, signal);
   return { ...data, warnings };
 }
 
-/** Returns a selector for exactly these metrics. */
-export function selectorOf(metrics: string[]): string {
-  if (metrics.length === 1) return `{__name__=${quote(metrics[0] ?? "")}}`;
-  return `{__name__=~${quote(metrics.map((name) => name.replace(/[\\.+*?()|[\]{}^$]/g, "\\$&")).join("|"))}}`;
+/** Returns a selector for exactly these metrics, in one job or in all. */
+export function selectorOf(metrics: string[], job?: string): string {
+  const ofJob = job ? `, job=${quote(job)}` : "";
+  if (metrics.length === 1) return `{__name__=${quote(metrics[0] ?? "")}${ofJob}}`;
+  return `{__name__=~${quote(metrics.map((name) => name.replace(/[\\.+*?()|[\]{}^$]/g, "\\$&")).join("|"))}${ofJob}}`;
 }
 
 export const hasRecords = ({ isOn, since }: Recording): boolean => isOn || since !== undefined;

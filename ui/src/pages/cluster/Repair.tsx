@@ -10,12 +10,14 @@ import { view } from "../../core/range";
 import { aligned, niceStep } from "../../core/step";
 import { Panel } from "../../parts/basics";
 
+const LACKING = "sum(pleiades_ingester_lacking_shards)";
+
 export function Repair({ members }: { members: Member[] }) {
   const palette = useRef(new Palette());
   const step = niceStep(view.value, 120);
   const range = aligned(view.value, step);
   const { data } = useLoad(JSON.stringify(range), async (signal) => {
-    const answer = await overTime("sum(pleiades_ingester_lacking_shards)", range, step, signal);
+    const answer = await overTime(LACKING, range, step, signal);
     return { range, ...linesOf(answer.data.result, range, step, palette.current) };
   });
   const { max } = statisticsOf(data?.lines[0]?.values ?? []);
@@ -25,7 +27,7 @@ export function Repair({ members }: { members: Member[] }) {
   return (
     <Panel title="Repair and moves" actions={<span class="push quiet">{nLacking > 0 && `${whole(nLacking)} shards to go`}</span>}>
       {!!max && <p class="below second">Shards that lack samples</p>}
-      {data && !!max && <Chart label="Shards that lack samples" times={data.times} lines={data.lines} range={data.range} unit="" height={120} />}
+      {data && !!max && <Chart label="Shards that lack samples" times={data.times} lines={data.lines} range={data.range} unit="" height={120} subject={{ query: LACKING }} />}
       <ul class="imports">
         {importing.map(({ id, shards, lackingShards }) => {
           // A stand-in also imports shards that it does not own.

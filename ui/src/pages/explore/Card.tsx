@@ -1,12 +1,11 @@
 // One metric as a small chart that opens as a query.
 import { linePath } from "../../parts/Spark";
 import { growth, quantity } from "../../core/format";
-import { link } from "../../core/place";
 import type { Drawn } from "./metrics";
 
 const [WIDTH, HEIGHT] = [300, 72];
 
-export function Card({ metric, split, names }: { metric: Drawn; split: string; names: string[] }) {
+export function Card({ metric, href, split, names }: { metric: Omit<Drawn, "expression">; href: string; split: string; names: string[] }) {
   const { lines, before, unit, last } = metric;
   const all = [...lines.flatMap(({ values }) => values), ...(before ?? [])].filter((value) => value !== null);
   const high = ceiling(Math.max(...all, 0) || 1, unit.startsWith("B"));
@@ -14,7 +13,7 @@ export function Card({ metric, split, names }: { metric: Drawn; split: string; n
   const y = (value: number) => HEIGHT - 2 - ((value - low) / (high - low)) * (HEIGHT - 3);
   const change = changeOf(metric);
   return (
-    <a class="card" href={link("query", { "g0.expr": metric.expression(split) })} title={metric.help || undefined}>
+    <a class="card" href={href} title={metric.help || undefined}>
       <h2>
         <span class="cut">{metric.title}</span>
         <b>{last === undefined ? "–" : quantity(last, unit)}</b>
@@ -42,6 +41,6 @@ function ceiling(value: number, isBinary: boolean): number {
   return power * ([1.5, 2, 3, 4, 6, 8].find((factor) => factor * power >= value) ?? 10);
 }
 
-export function changeOf({ ratio }: Drawn): string {
+export function changeOf({ ratio }: Pick<Drawn, "ratio">): string {
   return ratio === undefined ? "" : ratio > 0.9 && ratio < 1.1 ? "same" : growth(ratio);
 }

@@ -9,9 +9,15 @@ import { matches } from "../../core/search";
 import { Answer, Filter, Note, Segments, Skeleton } from "../../parts/basics";
 import { Card, changeOf } from "./Card";
 import { difference, drawAll, metricsOf, type Charts, type Drawn } from "./metrics";
+import { Why } from "./why/Why";
 import { loadSplits, loadWorkloads, SELECTING, selectorOf, type Workload } from "./workloads";
 
 export function Explore() {
+  const { params } = place.value;
+  return params.has("query") || params.has("alert") ? <Why /> : <ByWorkload />;
+}
+
+function ByWorkload() {
   const { params } = place.value;
   const { data: workloads, error } = useLoad(String(now.value), (signal) => loadWorkloads(now.peek(), signal));
   if (!workloads) return error ? <Note level="now" title="No answer">{error.message}</Note> : <Skeleton />;
@@ -127,7 +133,7 @@ function Metrics({ labels }: { labels: Labels }) {
       </p>
       <div class="cards">
         {shown.map((metric) => (
-          <Card key={metric.name + metric.title} metric={metric} split={split} names={names} />
+          <Card key={metric.name + metric.title} metric={metric} href={link("query", { "g0.expr": metric.expression(split) })} split={split} names={names} />
         ))}
       </div>
       {found.length > FEW && !isAll && (

@@ -8,6 +8,7 @@ import { DAY } from "../../core/clock";
 import type { Range } from "../../core/range";
 import { niceStep } from "../../core/step";
 import { unitOf } from "../../core/units";
+import { titleOf } from "./title";
 import { selectorOf } from "./workloads";
 
 export interface Metric {
@@ -57,8 +58,7 @@ export async function metricsOf(labels: Labels, range: Range, signal: AbortSigna
   const describe = (name: string, matchers: string, suffix: string): Metric => {
     const { type = "", help = "" } = metadata[name]?.[0] ?? metadata[name.replace(/_(bucket|sum|count|total)$/, "")]?.[0] ?? {};
     const expression = (split: string) => expressionOf(name, type, matchers, split);
-    const title = name.replace(/_(total|seconds|bytes|bucket)(?=_|$)/g, "").replaceAll("_", " ").replace(/\b(https?|cpu|db|gc|grpc|tcp|dns|api)\b/g, (word) => word.toUpperCase());
-    return { name, help, expression, unit: unitOf(expression("")), title: title + (expression("").startsWith("histogram_quantile") ? ", p99" : suffix) };
+    return { name, help, expression, unit: unitOf(expression("")), title: titleOf(name) + (expression("").startsWith("histogram_quantile") ? ", p99" : suffix) };
   };
   const isPartOfHistogram = (name: string) => known.has(`${name.replace(/_(sum|count)$/, "")}_bucket`);
   return [

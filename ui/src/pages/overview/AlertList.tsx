@@ -8,6 +8,7 @@ import { overTime, parseValue, valuesOf } from "../../core/promql";
 import { view } from "../../core/range";
 import { aligned, niceStep } from "../../core/step";
 import { unitOf } from "../../core/units";
+import { alertSubject, whyLink } from "../../core/why";
 import { Badge, Panel } from "../../parts/basics";
 import { Spark } from "../../parts/Spark";
 
@@ -65,7 +66,7 @@ function Row({ alert, rule, level, threshold }: ActiveAlert) {
       {values ? <Spark values={values} limit={threshold?.limit} width={150} height={28} /> : <span class="spark" />}
       <span class="num">{quantity(parseValue(alert.value), unit)}</span>
       <span class="num second since">{isPending ? `${elapsed(since)} of ${duration(rule.duration ?? 0)}` : elapsed(since)}</span>
-      <a class={`button ${level === "now" ? "" : "plain"}`} href={missing ? link("targets", { missing }) : link("query", { "g0.expr": expression })}>
+      <a class={`button ${level === "now" ? "" : "plain"}`} href={missing ? link("targets", { missing }) : whyLink(alertSubject(alert.labels))}>
         Look into it
       </a>
     </div>

@@ -5,6 +5,7 @@ import type { Lines } from "../../chart/lines";
 import { possibleCauses } from "../../core/changes";
 import { changes } from "../../core/day";
 import type { Unit } from "../../core/format";
+import { seriesText } from "../../core/labels";
 import type { Range } from "../../core/range";
 import type { Grid } from "./grid";
 import { Legend } from "./Legend";
@@ -24,6 +25,8 @@ export function Graph(props: { lines: Lines; expression: string; grid: Grid; pan
     const some = lines.filter(({ key }) => chosen.has(key));
     return some.length > 0 ? some : lines.slice(0, MOST_LINES);
   }, [lines, chosen]);
+  const { __name__: _, ...own } = shown[0]?.labels ?? {};
+  const alone = shown.length === 1 && lines.length > 1 && own;
   const { start, end } = grid.range;
   const inRange = changes.value.filter(({ at }) => at > start && at < end);
   const marks = useMemo(() => possibleCauses(inRange, lines.map(({ labels }) => labels)).slice(0, MOST_MARKS).reverse(), [JSON.stringify(inRange), lines]);
@@ -50,6 +53,7 @@ export function Graph(props: { lines: Lines; expression: string; grid: Grid; pan
           holes={props.missing}
           marks={marks}
           focus={focus}
+          subject={{ query: props.expression, ...(alone && { match: seriesText(alone) }) }}
         />
       </div>
       <Legend {...props} chosen={chosen} onChoose={choose} onFocus={setFocus} />

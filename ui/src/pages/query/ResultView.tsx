@@ -3,6 +3,7 @@ import { useMemo, useRef } from "preact/hooks";
 import { HeatMap } from "../../chart/HeatMap";
 import { hasHistograms } from "../../chart/heat";
 import { linesOf, Palette } from "../../chart/lines";
+import { WhyButton } from "../../chart/WhyButton";
 import { stamp } from "../../core/clock";
 import { formatDuration } from "../../core/duration";
 import { whole } from "../../core/format";
@@ -90,6 +91,7 @@ export function ResultView(props: {
       ) : isHeat ? (
         <div class="plot">
           <HeatMap label={`Distribution of ${expression} over time`} series={series} range={grid.range} step={grid.step} unit={bucketUnitOf(expression)} holes={missing} />
+          <WhyButton subject={{ query: `histogram_quantile(0.99, ${expression}\n)` }} />
         </div>
       ) : (
         <Graph lines={lines} expression={expression} grid={grid} panel={panel} unit={unit} missing={missing} />

@@ -6,7 +6,9 @@ import { when } from "../../../core/clock";
 import { formatDuration } from "../../../core/duration";
 import { capital, elapsed, quantity } from "../../../core/format";
 import { labelsKey } from "../../../core/labels";
+import { go } from "../../../core/place";
 import type { Definition } from "../../../core/ruleText";
+import { whyLink } from "../../../core/why";
 import { Note } from "../../../parts/basics";
 import type { Tested } from "./load";
 import { type Tally, type TestedRule, times, verdict } from "./outcome";
@@ -69,7 +71,7 @@ export function Result({ tested, setting, onMove }: { tested: Tested; setting: S
         </div>
         <div class="plot">
           <p class="key">{capital(line.name)}</p>
-          <Chart label={`${rule.name}: ${line.name}`} {...chart} range={range} unit={unit} stacked={line.isCount} height={256} holes={rule.missing} hasOwnRange limit={threshold === undefined ? undefined : { value: threshold, text: quantity(threshold, unit) }} />
+          <Chart label={`${rule.name}: ${line.name}`} {...chart} range={range} unit={unit} stacked={line.isCount} height={256} holes={rule.missing} onMark={(marked) => go(whyLink({ query: changedRule(rule, setting).query }, marked))} limit={threshold === undefined ? undefined : { value: threshold, text: quantity(threshold, unit) }} />
           <Runs name="As it is" tally={rule} bins={bins} color="--control" />
           <Runs name="Changed" tally={changed ?? rule} bins={bins} color="--now" />
         </div>

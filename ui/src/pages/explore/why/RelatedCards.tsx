@@ -1,0 +1,55 @@
+// What else has changed on the targets of the first cause.
+import type { JSX } from "preact";
+import { Queue, useLoad } from "../../../core/load";
+import { overTime, valuesOf } from "../../../core/promql";
+import type { Range } from "../../../core/range";
+import { aligned, niceStep } from "../../../core/step";
+import { unitOf } from "../../../core/units";
+import type { Findings, Related } from "../../../core/why";
+import { Card } from "../Card";
+import { titleOf } from "../title";
+import { queryLink } from "./links";
+import { nameOf } from "./sentences";
+
+const queue = new Queue(4);
+
+export function RelatedCards({ findings: { related, causes }, range }: { findings: Findings; range: Range }): JSX.Element | null {
+  if (related.length === 0) return null;
+  const reference = related.find(({ usualQuery }) => usualQuery)?.reference;
+  return (
+    <>
+      <p class="key">
+        <b>What else changed there</b>
+        <span>
+          <i class="swatch" style={{ background: "var(--s1)" }} />
+          {causes[0] ? `targets of ${nameOf(causes[0])}` : "the targets that changed most"}
+        </span>
+        {reference && (
+          <span>
+            <i class="before" />
+            {reference === "yesterday" ? "yesterday" : "other targets"}
+          </span>
+        )}
+      </p>
+      <div class="cards">
+        {related.map((one) => (
+          <RelatedCard key={one.query} related={one} range={range} />
+        ))}
+      </div>
+    </>
+  );
+}
+
+function RelatedCard(props: { related: Related; range: Range }): JSX.Element {
+  const { metric, value, query, usual, usualQuery } = props.related;
+  const step = niceStep(props.range, 90);
+  const range = aligned(props.range, step);
+  const queries = usualQuery ? [query, usualQuery] : [query];
+  const { data: [values = [], before] = [] } = useLoad(JSON.stringify([queries, range]), (signal) => {
+    const load = async (text: string) => valuesOf((await overTime(text, range, step, signal)).data.result[0] ?? { metric: {} }, range, step);
+    return Promise.all(queries.map((text) => queue.run(() => load(text))));
+  });
+  const isMean = query.includes(`${metric}_count`);
+  const drawn = { name: metric, title: titleOf(metric) + (isMean ? ", mean" : ""), help: "", unit: unitOf(isMean ? metric : query), lines: [{ name: "", values }], before, last: value, ratio: value / usual };
+  return <Card metric={drawn} href={queryLink(range, ...queries)} split="" names={[]} />;
+}

@@ -1,0 +1,78 @@
+// The explained value over time, split by one label, with the threshold and the marked time.
+import type { JSX } from "preact";
+import { useMemo } from "preact/hooks";
+import { Chart } from "../../../chart/Chart";
+import { linesOf, Palette, type Line } from "../../../chart/lines";
+import { possibleCauses } from "../../../core/changes";
+import { changes } from "../../../core/day";
+import { quantity, whole, type Unit } from "../../../core/format";
+import { useLoad } from "../../../core/load";
+import { setParams } from "../../../core/place";
+import { overTime } from "../../../core/promql";
+import type { Range } from "../../../core/range";
+import { aligned, niceStep } from "../../../core/step";
+import { markParams, type Findings } from "../../../core/why";
+import { Note, Panel, Skeleton } from "../../../parts/basics";
+import { queryLink } from "./links";
+
+/** Further lines are grey, up to `MOST_LINES`. */
+const N_NAMED = 8;
+const MOST_LINES = 200;
+
+export function SplitChart(props: { title: string; findings: Findings; split: Findings["labels"][number] | undefined; range: Range; unit: Unit }): JSX.Element {
+  const { findings, split, unit } = props;
+  const { threshold, causes } = findings;
+  const query = split?.query ?? findings.query;
+  const step = niceStep(props.range, 200);
+  const range = aligned(props.range, step);
+  const { data, error } = useLoad(JSON.stringify([query, range]), async (signal) => {
+    const load = async (text: string) => linesOf((await overTime(text, range, step, signal)).data.result, range, step, new Palette());
+    const [{ times, lines }, together] = await Promise.all([load(query), split && load(findings.query)]);
+    const nameOf = (line: Line): string => (split ? (line.labels[split.name] ?? `no ${split.name}`) : line.parts.join(" ") || "all");
+    const isCause = (line: Line): number => Number(split !== undefined && causes.some(({ labels }) => labels[split.name] === (line.labels[split.name] ?? "")));
+    const parts = lines.toSorted((a, b) => isCause(b) - isCause(a)).map((line, i) => ({ ...line, parts: [nameOf(line)], color: i < N_NAMED ? `--s${i + 1}` : "--s-rest" }));
+    const all = (together?.lines ?? []).map((line) => ({ ...line, key: "all", parts: ["all"], color: "--ink-2" }));
+    return { range, times, lines: [...parts.slice(0, MOST_LINES), ...all], named: [...parts.slice(0, N_NAMED), ...all], nMore: parts.length - N_NAMED };
+  });
+  const inRange = changes.value.filter(({ at }) => at > range.start && at < range.end);
+  const marks = useMemo(() => possibleCauses(inRange, [findings.scope, ...causes.map(({ common }) => common)]).slice(0, 3).reverse(), [JSON.stringify(inRange), findings]);
+  return (
+    <Panel
+      title={split ? `${props.title} by ${split.name}` : props.title}
+      label="Graph"
+      actions={
+        <a class="push" href={queryLink(range, query)} title={query}>
+          Open the query
+        </a>
+      }
+    >
+      {error && <Note level="now" title="No graph">{error.message}</Note>}
+      {!data && !error && <Skeleton />}
+      {data && !error && (
+        <div class="plot">
+          <Chart
+            label={`Graph of ${query}`}
+            times={data.times}
+            lines={data.lines}
+            range={data.range}
+            unit={unit}
+            height={220}
+            marks={marks}
+            shaded={findings.marked}
+            limit={threshold === null ? undefined : { value: threshold, text: `threshold ${quantity(threshold, unit)}` }}
+            onMark={(marked) => setParams({ ...markParams(marked), split: undefined })}
+          />
+          <p class="key">
+            {data.named.map(({ key, parts, color }) => (
+              <span key={key}>
+                <i class="swatch" style={{ background: `var(${color})` }} />
+                {parts[0]}
+              </span>
+            ))}
+            {data.nMore > 0 && <span class="quiet">and {whole(data.nMore)} more</span>}
+          </p>
+        </div>
+      )}
+    </Panel>
+  );
+}

@@ -1,0 +1,119 @@
+// Which labels explain an alert, or the change of an expression in a marked time?
+import type { JSX } from "preact";
+import { when } from "../../../core/clock";
+import { capital, percent, type Unit } from "../../../core/format";
+import { seriesText } from "../../../core/labels";
+import { useLoad } from "../../../core/load";
+import { link, param, place } from "../../../core/place";
+import { refreshes, type Range } from "../../../core/range";
+import { unitOf } from "../../../core/units";
+import { askWhy, type Findings } from "../../../core/why";
+import { Answer, Note, Panel, Skeleton } from "../../../parts/basics";
+import { queryLink } from "./links";
+import { RelatedCards } from "./RelatedCards";
+import { sentencesOf, storyOf, valueText } from "./sentences";
+import { SplitChart } from "./SplitChart";
+
+const MOST_LABELS = 7;
+/** No label has this name, and the empty one stands for the default. */
+const NO_SPLIT = "__none__";
+
+export function Why(): JSX.Element {
+  const text = (name: string): string => place.value.params.get(name) ?? "";
+  const question = { ...Object.fromEntries(["query", "alert", "match", "id", "time", "baseline"].map((name) => [name, text(name)])), start: text("from"), end: text("to") };
+  // The search takes many queries, so the page does not follow the automatic refresh.
+  const { data, error, since } = useLoad(JSON.stringify([question, refreshes.value]), async (signal) => {
+    const findings = await askWhy(question, signal);
+    return { findings, range: rangeOf(findings) };
+  });
+  const [split, setSplit] = param("split", "");
+  if (error) {
+    const expression = text("query") || text("g0.expr");
+    return (
+      <>
+        <Answer>There is no explanation.</Answer>
+        <Note level="now" title="No answer" action={expression && <a href={link("query", { "g0.expr": expression })}>Open the query</a>}>
+          {capital(error.message)}
+        </Note>
+      </>
+    );
+  }
+  if (!data) return <Skeleton />;
+  const { findings, range } = data;
+  const { labels, causes } = findings;
+  const unit = unitOf(findings.query);
+  const [sentence, more] = sentencesOf(findings, unit);
+  const chosen = split ? labels.find(({ name }) => name === split) : causes[0] && labels[0];
+  return (
+    <div class={`findings ${since === undefined ? "" : "old"}`}>
+      <Answer more={more}>{sentence}</Answer>
+      {findings.verdict === "unsupported" && (
+        <Note level="fine" title="Reason">
+          {findings.reason}.
+        </Note>
+      )}
+      {findings.warnings.map((warning) => (
+        <Note key={warning} level="soon" title="Note">
+          {capital(warning)}
+        </Note>
+      ))}
+      {labels.length > 0 && (
+        <section class="panel ranking" aria-label="Split by">
+          <p>
+            <b>Split by</b>
+            {causes[0] ? "how much of the change each label explains" : "the closest labels come first"}
+          </p>
+          {labels.slice(0, MOST_LABELS).map(({ name, share }) => (
+            <button key={name} type="button" aria-pressed={name === chosen?.name} onClick={() => setSplit(name)}>
+              <b class="cut">{name}</b> {causes[0] && <span>{wholePercent(share)}</span>}
+              <i class="meter">
+                <i style={{ width: `${share * 100}%` }} />
+              </i>
+            </button>
+          ))}
+          <button type="button" aria-pressed={!chosen} onClick={() => setSplit(NO_SPLIT)}>
+            <b>nothing</b>
+          </button>
+        </section>
+      )}
+      <div class="beside">
+        <SplitChart title={text("alert") || "The expression"} findings={findings} split={chosen} range={range} unit={unit} />
+        {findings.after !== null && <Causes findings={findings} range={range} unit={unit} />}
+      </div>
+      <RelatedCards findings={findings} range={range} />
+    </div>
+  );
+}
+
+const wholePercent = (share: number): string => percent(Math.round(share * 100) / 100);
+
+/** Returns the time of the charts: the marked one, most of the baseline, and a little of what followed. */
+function rangeOf({ marked, baseline }: Findings): Range {
+  const length = Math.max(marked.end - marked.start, (baseline.end - baseline.start) / 2);
+  return { start: marked.start - length, end: Math.min(marked.end + length / 4, Math.max(Date.now() / 1000, marked.end)) };
+}
+
+function Causes({ findings, range, unit }: { findings: Findings; range: Range; unit: Unit }): JSX.Element {
+  const { causes, marked, baseline, before, after } = findings;
+  const { job, namespace } = causes[0]?.common ?? findings.common;
+  return (
+    <Panel title="The change" label="The change">
+      <div class="body causes">
+        {Object.keys(findings.scope).length > 0 && <code class="second">{seriesText(findings.scope)}</code>}
+        <p>
+          <b>{valueText(after, unit)}</b> from {when(marked.start)} to {when(marked.end)}, against <b>{valueText(before, unit)}</b> from {when(baseline.start)} until then.
+        </p>
+        {causes.map((cause) => (
+          <p key={cause.query}>
+            <a href={queryLink(range, cause.query)}>
+              <code>{seriesText(cause.labels)}</code>
+            </a>{" "}
+            explains <b>{wholePercent(cause.share)}</b> of it. It {storyOf(cause, unit)}.
+          </p>
+        ))}
+        <p class="quiet">Drag in the graph to mark another time.</p>
+        {job && <a href={link("explore", { ...(namespace && { namespace }), job })}>All metrics of {job}</a>}
+      </div>
+    </Panel>
+  );
+}

@@ -1,0 +1,10 @@
+// Links from an explanation to its queries.
+import { formatDuration } from "../../../core/duration";
+import { link } from "../../../core/place";
+import type { Range } from "../../../core/range";
+
+/** Opens `queries` over the time of the explanation, which need not be the range in view. */
+export function queryLink({ start, end }: Range, ...queries: string[]): string {
+  const panels = Object.fromEntries(queries.map((query, i) => [`g${i}.expr`, query]));
+  return link("query", { ...panels, range: formatDuration(Math.round(end - start)), end: String(Math.round(end)) });
+}

@@ -1,0 +1,45 @@
+// An explanation in words. They say "explains" and never "caused": the search knows only what changed together.
+import { capital, list, percent, quantity, whole, type Unit } from "../../../core/format";
+import type { Cause, Findings, Related } from "../../../core/why";
+import { titleOf } from "../title";
+
+export const nameOf = ({ labels }: Cause): string => Object.entries(labels).map(([name, value]) => value || `no ${name}`).join(" with ");
+
+export function valueText(value: number | null, unit: Unit): string {
+  return value === null ? "no value" : quantity(value, unit);
+}
+
+/** Says what has happened to the series of a cause. */
+export function storyOf({ kind, before, after }: Cause, unit: Unit): string {
+  switch (kind) {
+    case "changed":
+      return `went from ${valueText(before, unit)} to ${valueText(after, unit)}`;
+    case "appeared":
+      return `is new, and is at ${valueText(after, unit)}`;
+    case "vanished":
+      return `was at ${valueText(before, unit)}, and is gone`;
+    case "mix":
+      return `went from ${percent(before ?? 0)} to ${percent(after ?? 0)} of the traffic`;
+  }
+}
+
+function moveOf({ metric, value, usual, reference }: Related): string {
+  const ratio = value / usual;
+  const comparison = ratio >= 2 && ratio < Infinity ? `${whole(ratio)} times as high as` : `${value > usual ? "higher" : "lower"} than`;
+  return `Its metric “${titleOf(metric)}” is ${comparison} ${reference === "otherTargets" ? "elsewhere" : reference}.`;
+}
+
+/** Returns the answer of the page, and the sentence after it. */
+export function sentencesOf({ verdict, reason, causes, before, after, related }: Findings, unit: Unit): [string, string] {
+  const levels = `from ${valueText(before, unit)} to ${valueText(after, unit)}`;
+  const [first] = causes;
+  if (verdict === "unsupported") return ["This expression cannot be taken apart.", ""];
+  if (verdict === "noData") return ["There is nothing to compare.", `${capital(reason ?? "")}.`];
+  if (verdict === "unchanged") return ["Nothing changed.", `The value went ${levels}, which is within its usual noise.`];
+  if (!first) return ["No label explains this.", `The value went ${levels}, and no part of its series stands out beyond its usual noise.`];
+  const names = [...new Set(causes.flatMap(({ labels }) => Object.keys(labels)))];
+  const job = first.common["job"];
+  const subject = job && !names.includes("job") && causes.every(({ common }) => common["job"] === job) ? job : "The value";
+  const besides = related[0] ? ` ${moveOf(related[0])}` : "";
+  return [`${subject} differs by ${list(names)}.`, `${nameOf(first)} ${storyOf(first, unit)}.${besides}`];
+}
