@@ -14,7 +14,7 @@ use crate::{
 
 /// The most parts of an expression and of its recording rules that are taken apart. That bounds the stack, also if rules read each other in a circle.
 const MAX_PARTS: usize = 100;
-/// Each term takes queries of its own.
+/// The most sums in one measure. The limit bounds the work, since each sum needs its own range queries.
 const MAX_TERMS: usize = 16;
 
 pub(crate) struct Decomposer<'a> {

@@ -89,7 +89,7 @@ pub(crate) struct Grid {
 }
 
 impl Grid {
-    /// The more series there are, the fewer steps the grid has.
+    /// Chooses the evaluation times. A query over many series gets fewer steps, which bounds the memory of its result.
     pub(crate) fn new(marked: TimeRange, baseline: Millis, n_series: usize) -> Self {
         let n_intervals = (1_200_000 / n_series.max(1)).clamp(12, 240);
         let n_before = n_intervals.min(60);

@@ -139,7 +139,7 @@ impl Search<'_> {
             })
     }
 
-    /// Takes the best set from the leaves, again and again. Then it gives back the sets that do not stand out from what is left.
+    /// Picks label sets greedily, each among the leaves that no earlier set matches. Then discards the sets that do not stand out from the remaining leaves.
     fn causes(&self) -> Vec<Finding> {
         let mut left = self.all.clone();
         let mut taken: Vec<(Finding, Effect)> = Vec::new();

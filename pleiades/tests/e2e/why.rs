@@ -13,7 +13,7 @@ use crate::{
 const RULES: &str = "groups: [{name: g, interval: 1s, rules: [{record: 'all:load', expr: 'sum by (namespace) (load)'},
   {alert: High, expr: 'all:load > 8'}, {alert: Secret, expr: 'secret_of_bank > 1'}]}]";
 
-/// Writes the rules, and returns the configuration, which it also writes.
+/// Writes rules.yml and prometheus.yml into `dir`, and returns the text of prometheus.yml.
 fn configure(dir: &std::path::Path) -> String {
     fs::write(dir.join("rules.yml"), RULES).unwrap();
     let config = format!("rule_files: ['{}']", dir.join("rules.yml").display());
