@@ -71,6 +71,18 @@ pub fn exemplars_of(series: &v1::SeriesExemplars) -> impl Iterator<Item = (Label
     exemplars.map(move |exemplar| (labels.clone(), exemplar.into()))
 }
 
+/// The reverse of [`exemplars_of`]: returns one message for each run of exemplars with the same series.
+pub fn exemplar_messages<'a>(
+    all: impl IntoIterator<Item = &'a (Labels, Exemplar)>,
+) -> Vec<v1::SeriesExemplars> {
+    let message = |run: &[&(Labels, Exemplar)]| v1::SeriesExemplars {
+        labels: Some((&run[0].0).into()),
+        exemplars: run.iter().map(|(_, one)| one.into()).collect(),
+    };
+    let all = Vec::from_iter(all);
+    all.chunk_by(|a, b| a.0 == b.0).map(message).collect()
+}
+
 impl From<&Exemplar> for v1::Exemplar {
     fn from(exemplar: &Exemplar) -> Self {
         Self {

@@ -15,7 +15,7 @@ mod summary;
 mod thinning;
 mod write_kind;
 
-pub use convert::{WireError, exemplars_of, metric_type};
+pub use convert::{WireError, exemplar_messages, exemplars_of, metric_type};
 pub use extras::{SampleExtras, histogram, sample_extras, sample_extras_message};
 pub use joiner::SliceJoiner;
 pub use label_sets::LabelFormat;

@@ -48,7 +48,11 @@ mod teams;
 mod trace;
 mod user;
 
-pub use self::{archive::run_archive, sending::run_sending, teams::run_teams};
+pub use self::{
+    archive::run_archive,
+    sending::{run_sending, run_shrinking},
+    teams::run_teams,
+};
 pub use check::Verdict;
 pub use run::{Outcome, run};
 pub use scenarios::{SCENARIOS, Scenario};

@@ -12,6 +12,7 @@ fn main() -> ExitCode {
     let other_kind: Option<fn(u64) -> sim::Outcome> = match name.as_deref() {
         Some("archive") => Some(sim::run_archive),
         Some("sending") => Some(sim::run_sending),
+        Some("shrinking") => Some(sim::run_shrinking),
         Some("teams") => Some(sim::run_teams),
         _ => None,
     };
@@ -19,7 +20,7 @@ fn main() -> ExitCode {
     else {
         let names: Vec<_> = SCENARIOS.iter().map(|scenario| scenario.name).collect();
         println!(
-            "usage: sim SEED [SCENARIO]\nscenarios: archive sending teams {}",
+            "usage: sim SEED [SCENARIO]\nscenarios: archive sending shrinking teams {}",
             names.join(" ")
         );
         return ExitCode::from(2);

@@ -27,13 +27,32 @@ const LONG: u64 = 20;
 
 /// Runs the faults of `seed` on a cluster that sends. It changes the directory of the process.
 pub fn run_sending(seed: u64) -> Outcome {
+    if seed % LONG == 7 {
+        run(seed, &long_silence())
+    } else {
+        run(seed, &faults(seed))
+    }
+}
+
+/// Like [`run_sending`], but three ingesters join, and later leave together with all copies of some targets.
+pub fn run_shrinking(seed: u64) -> Outcome {
+    let change = |(second, kind)| Fault {
+        from: Duration::from_secs(second),
+        to: Duration::from_secs(second),
+        victim: Victim::Cluster,
+        kind,
+    };
+    run(
+        seed,
+        [[(18, Kind::Join); 3], [(50, Kind::Leave); 3]]
+            .map(|all| all.map(change))
+            .as_flattened(),
+    )
+}
+
+fn run(seed: u64, faults: &[Fault]) -> Outcome {
     let trace = Trace::default();
     let world = World::draw(seed);
-    let faults = if seed % LONG == 7 {
-        long_silence()
-    } else {
-        faults(seed)
-    };
     let subscriber = tracing_subscriber::registry().with(trace.clone());
     let ended = tracing::subscriber::with_default(subscriber, || {
         // The paths of the edited files must be the same in each run.
@@ -43,7 +62,7 @@ pub fn run_sending(seed: u64) -> Outcome {
         let user = User::default();
         let workload = Workload::Sending(world.clone());
         let cluster = Cluster::start(seed, seed % 3 == 1, false, &trace, user.clone(), workload);
-        let mut run = Run::new(cluster, &user, &faults);
+        let mut run = Run::new(cluster, &user, faults);
         run.inject_faults()?;
         world.state().faults_end = Some(millis(run.cluster.now()));
         let findings = loop {
@@ -52,7 +71,7 @@ pub fn run_sending(seed: u64) -> Outcome {
                 break findings?;
             }
         };
-        let all = [&faults[..], &run.restarts].concat();
+        let all = [faults, &run.restarts].concat();
         let excuses = checks::Excuses::new(&all, &run.cluster.cut_stops, &world.state());
         Ok(checks::verdicts(&world.state(), &findings, &excuses))
     });

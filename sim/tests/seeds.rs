@@ -43,13 +43,14 @@ const MAX_EXCUSED_IN_ARCHIVE: [(&str, u64); 2] = [
     ("samples deleted from the archive", 33),
 ];
 /// The same for the runs with remote write.
-const MAX_EXCUSED_IN_SENDING: [(&str, u64); 8] = [
+const MAX_EXCUSED_IN_SENDING: [(&str, u64); 9] = [
     ("delays of samples", 65),
     ("ends of series", 2),
     ("exemplars", 1),
     ("samples in order", 1),
     ("sent values", 1),
     ("single deliveries", 4),
+    ("stored exemplars", 1),
     ("stored samples", 1),
     ("types", 73),
 ];
@@ -255,6 +256,15 @@ fn remote_write_keeps_its_promise() {
             assert_eq!(totals[subject].excess(subject, percent), None);
         }
     }
+}
+
+#[test]
+fn scaling_in_keeps_all_exemplars() {
+    let plan = Plan::from_env();
+    let seeds = plan.seeds(plan.n_seeds.div_ceil(12));
+    let (failures, totals) = simulate_all(seeds.map(|seed| format!("{seed} shrinking")));
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    assert_eq!(totals["stored exemplars"].n_excused, 0);
 }
 
 #[test]

@@ -4,18 +4,19 @@
 //! exemplars   number 8 -> version | series' labels | labels | value 8 | time | flags | checksum
 //! ```
 //!
-//! Numbers increase by one. An exemplar beyond the limit evicts the oldest one, whatever its series. As in Prometheus,
+//! Numbers follow the time of arrival. An exemplar beyond the limit evicts the oldest one, whatever its series. As in Prometheus,
 //! an exemplar is rejected if it is older than the newest of its series or equal to it.
 //!
 //! Source: `CircularExemplarStorage` in Prometheus, `tsdb/exemplar.go`.
 use std::{
-    collections::{BTreeMap, HashMap, VecDeque},
+    collections::{BTreeMap, HashMap, HashSet},
     sync::Arc,
 };
 
 use model::{DynSort as _, Exemplar, Labels, Matcher, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use store::{Batch, KeyRange, Store};
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{
     codec::{DecodeError, Reader, open, put_bytes, put_uvarint, put_varint, seal},
@@ -32,6 +33,8 @@ const MAX_LABELS_LENGTH: usize = 128;
 const MAX_LABELS: usize = 1 << 16;
 /// The exemplar had an explicit timestamp.
 const TIMED: u8 = 1;
+/// How many numbers belong to one millisecond.
+const NUMBERS_PER_MILLI: u64 = 1 << 20;
 
 /// The exemplars of a store. All methods may be called from any thread.
 #[derive(Debug)]
@@ -43,9 +46,9 @@ pub struct Exemplars {
 #[derive(Debug, Default)]
 struct Ring {
     max: usize,
-    /// The number of the first entry; the numbers of the others follow.
-    first: u64,
-    entries: VecDeque<(Labels, Exemplar)>,
+    /// By number: the series, the exemplar, and the hash of their encoding.
+    entries: BTreeMap<u64, (Labels, Exemplar, u64)>,
+    hashes: HashSet<u64>,
     newest: HashMap<Labels, Newest>,
 }
 
@@ -70,39 +73,27 @@ pub struct ExemplarOutcome {
 }
 
 impl Exemplars {
-    /// Opens the exemplars in `store` and keeps at most `max` of them. Skips entries that do not decode.
+    /// Opens the exemplars in `store` with room for `max`, or for all stored ones if they are more. Deletes entries that do not decode.
     ///
     /// # Errors
     /// An error of the store.
     pub fn open(store: Arc<dyn Store>, max: usize) -> Result<Self, TsdbError> {
         store.create_family(FAMILY)?;
-        let mut ring = Ring {
-            max: usize::MAX,
-            ..Ring::default()
-        };
-        let (mut numbers, mut n_broken) = (Vec::new(), 0);
+        let mut ring = Ring::default();
+        let mut batch = Batch::new();
         for entry in store.scan(FAMILY, KeyRange::ALL)? {
             let (key, value) = entry?;
-            n_broken += 1;
-            if let (Ok(number), Ok((series, exemplar))) = (key.try_into(), decode(&value)) {
-                n_broken -= 1;
-                numbers.push(u64::from_be_bytes(number));
-                ring.push(series, exemplar);
+            if let (Ok(number), Ok((series, exemplar))) = (key[..].try_into(), decode(&value)) {
+                let number = u64::from_be_bytes(number);
+                ring.insert(number, series, &exemplar, &value).exemplar = exemplar.clone();
+            } else {
+                batch.delete(FAMILY, key);
             }
         }
-        // Numbers must be consecutive, but a skipped or lost entry leaves a gap.
-        let next = numbers.last().map_or(0, |last| last + 1);
-        let n_exemplars = ring.entries.len() as u64;
-        ring.first = next - n_exemplars;
-        let is_dense = numbers.first().is_none_or(|first| *first == ring.first);
-        let exemplars = Self {
-            store,
-            ring: Mutex::new(ring),
-        };
-        if n_broken > 0 || !is_dense {
-            exemplars.rewrite()?;
-        }
-        exemplars.resize(max)?;
+        ring.max = max.max(ring.entries.len());
+        let ring = Mutex::new(ring);
+        let exemplars = Self { store, ring };
+        exemplars.write(batch)?;
         Ok(exemplars)
     }
 
@@ -160,10 +151,12 @@ impl Exemplars {
                     outcome.n_out_of_order += 1
                 }
                 _ => {
-                    let number = ring.first + ring.entries.len() as u64;
-                    batch.put(FAMILY, number.to_be_bytes(), encode(&series, &exemplar));
+                    let next = ring.entries.last_key_value().map_or(0, |last| last.0 + 1);
+                    let number = next.max(first_number(now));
+                    let value = encode(&series, &exemplar);
                     on_stored(&series, &exemplar);
-                    ring.push(series, exemplar);
+                    ring.insert(number, series, &exemplar, &value).exemplar = exemplar.clone();
+                    batch.put(FAMILY, number.to_be_bytes(), value);
                     outcome.n_stored += 1;
                     ring.shrink(&mut batch);
                 }
@@ -171,6 +164,43 @@ impl Exemplars {
         }
         self.write(batch)?;
         Ok(outcome)
+    }
+
+    /// Stores exemplars of another ingester, unless they are here. Each counts as having arrived at its own time, so it evicts no newer one.
+    ///
+    /// # Errors
+    /// An error of the store. The call can be repeated.
+    pub fn adopt(
+        &self,
+        now: Timestamp,
+        exemplars: impl IntoIterator<Item = (Labels, Exemplar)>,
+    ) -> Result<(), TsdbError> {
+        let mut ring = self.ring.lock();
+        let mut batch = Batch::new();
+        let mut added = Vec::new();
+        for (series, exemplar) in exemplars {
+            let value = encode(&series, &exemplar);
+            if !ring.hashes.contains(&xxh3_64(&value)) {
+                let number = *added.push_mut(ring.free_number(exemplar.at.min(now)));
+                ring.insert(number, series, &exemplar, &value);
+                batch.put(FAMILY, number.to_be_bytes(), value);
+            }
+        }
+        ring.shrink(&mut batch);
+        // Otherwise the repeated call would take them for stored.
+        let forget = |_: &_| added.into_iter().for_each(|number| ring.remove(number));
+        Ok(self.write(batch).inspect_err(forget)?)
+    }
+
+    /// Returns up to `n` exemplars from the place `first` on, which begins at 0, and the place after them.
+    pub fn page(&self, first: u64, n: usize) -> (Vec<(Labels, Exemplar)>, u64) {
+        let mut page = Vec::new();
+        let mut next = first;
+        for (number, (series, exemplar, _)) in self.ring.lock().entries.range(first..).take(n) {
+            page.push((series.clone(), exemplar.clone()));
+            next = number + 1;
+        }
+        (page, next)
     }
 
     /// Returns the exemplars in `range` of the series that match all matchers of one of `selectors`: by series, oldest
@@ -189,7 +219,7 @@ impl Exemplars {
         let mut found: BTreeMap<Labels, Vec<Exemplar>> =
             wanted.map(|series| (series.clone(), Vec::new())).collect();
         if !found.is_empty() {
-            for (series, exemplar) in &ring.entries {
+            for (series, exemplar, _) in ring.entries.values() {
                 if range.contains(exemplar.at)
                     && let Some(of_series) = found.get_mut(series)
                 {
@@ -221,47 +251,70 @@ impl Exemplars {
             self.store.write(batch)
         }
     }
-
-    /// Writes all exemplars again, with consecutive numbers.
-    fn rewrite(&self) -> Result<(), TsdbError> {
-        let ring = self.ring.lock();
-        let mut batch = Batch::new();
-        batch.delete_range(FAMILY, KeyRange::ALL);
-        for (number, (series, exemplar)) in (ring.first..).zip(&ring.entries) {
-            batch.put(FAMILY, number.to_be_bytes(), encode(series, exemplar));
-        }
-        Ok(self.store.write(batch)?)
-    }
 }
 
 impl Ring {
-    fn push(&mut self, series: Labels, exemplar: Exemplar) {
-        let newest = self.newest.entry(series.clone());
-        let newest = newest.or_insert_with(|| Newest {
+    /// Adds an exemplar with its `encoded` form. Returns the entry of its series, whose newest exemplar it does not replace.
+    fn insert(
+        &mut self,
+        number: u64,
+        series: Labels,
+        exemplar: &Exemplar,
+        encoded: &[u8],
+    ) -> &mut Newest {
+        let hash = xxh3_64(encoded);
+        self.hashes.insert(hash);
+        self.entries
+            .insert(number, (series.clone(), exemplar.clone(), hash));
+        let newest = self.newest.entry(series).or_insert_with(|| Newest {
             exemplar: exemplar.clone(),
             n_exemplars: 0,
         });
         newest.n_exemplars += 1;
-        newest.exemplar = exemplar.clone();
-        self.entries.push_back((series, exemplar));
+        newest
+    }
+
+    fn remove(&mut self, number: u64) {
+        if let Some((series, _, hash)) = self.entries.remove(&number)
+            && let Some(newest) = self.newest.get_mut(&series)
+        {
+            self.hashes.remove(&hash);
+            newest.n_exemplars -= 1;
+            if newest.n_exemplars == 0 {
+                self.newest.remove(&series);
+            }
+        }
+    }
+
+    /// Returns an unused number after those of the time `at`.
+    fn free_number(&self, at: Timestamp) -> u64 {
+        let mut number = first_number(at);
+        while let Some((last, _)) = self
+            .entries
+            .range(number..(number + 1).next_multiple_of(NUMBERS_PER_MILLI))
+            .next_back()
+        {
+            number = last + 1;
+        }
+        number
     }
 
     /// Deletes the oldest exemplars beyond the limit.
     fn shrink(&mut self, batch: &mut Batch) {
-        while self.entries.len() > self.max {
-            let Some((series, _)) = self.entries.pop_front() else {
-                return;
-            };
-            batch.delete(FAMILY, self.first.to_be_bytes());
-            self.first += 1;
-            if let Some(newest) = self.newest.get_mut(&series) {
-                newest.n_exemplars -= 1;
-                if newest.n_exemplars == 0 {
-                    self.newest.remove(&series);
-                }
-            }
+        while self.entries.len() > self.max
+            && let Some((&number, _)) = self.entries.first_key_value()
+        {
+            batch.delete(FAMILY, number.to_be_bytes());
+            self.remove(number);
         }
     }
+}
+
+/// Returns the first number of the time `at`. Half of all numbers stay free, whatever the clock says.
+fn first_number(at: Timestamp) -> u64 {
+    at.as_millis()
+        .max(0)
+        .saturating_mul(NUMBERS_PER_MILLI as i64) as u64
 }
 
 /// Returns true if `exemplar` comes before `newest`, ordered by time, value and labels.
@@ -416,8 +469,8 @@ mod tests {
         }
         let expected = "a: x@2 x@4\nb: x@3\n";
         assert_eq!(text(&exemplars), expected);
-        let reopened = Exemplars::open(Arc::clone(&store), 3).unwrap();
-        assert_eq!(text(&reopened), expected);
+        let reopened = Exemplars::open(Arc::clone(&store), 2).unwrap();
+        assert_eq!(text(&reopened), expected, "only a resize deletes");
         reopened.resize(1).unwrap();
         let reopened = Exemplars::open(Arc::clone(&store), 3).unwrap();
         assert_eq!(text(&reopened), "a: x@4\n");
@@ -437,6 +490,34 @@ mod tests {
         let reopened = Exemplars::open(store, 3).unwrap();
         assert_eq!(text(&reopened), "a: x@4\nc: z@9\n");
         assert_eq!(reopened.len(), 2);
+    }
+
+    #[test]
+    fn adopted_exemplars_are_stored_once_and_evict_only_older_ones() {
+        let store: Arc<dyn Store> = Arc::new(MemoryStore::default());
+        let own = Exemplars::open(Arc::clone(&store), 5).unwrap();
+        let other = Exemplars::open(Arc::new(MemoryStore::default()), 10).unwrap();
+        let add = |to: &Exemplars, name, at| {
+            let new = [(series(name), exemplar("x", at, 1.0))];
+            to.add(Timestamp::from_millis(at), new).unwrap().n_stored
+        };
+        for at in [10, 30, 50] {
+            add(&own, "a", at);
+        }
+        for (name, at) in [("b", 5), ("a", 20), ("a", 30), ("b", 30), ("c", 30)] {
+            add(&other, name, at);
+        }
+        let (first, next) = other.page(0, 3);
+        let (second, end) = other.page(next, 3);
+        assert_eq!((second.len(), other.page(end, 3).0.len()), (2, 0));
+        for page in [first.clone(), second, first] {
+            own.adopt(Timestamp::from_millis(60), page).unwrap();
+        }
+        let reopened = Exemplars::open(store, 10).unwrap();
+        for one in [&own, &reopened] {
+            assert_eq!(text(one), "a: x@20 x@30 x@50\nb: x@30\nc: x@30\n");
+            assert_eq!(add(one, "a", 50), 0);
+        }
     }
 
     #[test]

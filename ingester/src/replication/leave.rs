@@ -11,7 +11,7 @@ use model::{Millis, NodeId, Timestamp};
 use proto::v1::{LeaveRequest, MemberState, Role};
 use tracing::debug;
 
-use super::{Replica, peers};
+use super::{Replica, exemplars::ExemplarHandover, peers};
 use crate::storage::ticks;
 
 /// How often others are asked for what they have. Within this time they save what they reported.
@@ -30,6 +30,7 @@ pub(crate) async fn until_left(
         replica,
         membership,
         idle_since: None,
+        exemplars: ExemplarHandover::default(),
     };
     let has_left = async {
         node.wait_for(Option::is_some).await?;
@@ -47,6 +48,7 @@ struct Leaver {
     membership: Membership,
     /// When its last shard and its last target had moved to others; `None` if it has any, or was not told to leave.
     idle_since: Option<Timestamp>,
+    exemplars: ExemplarHandover,
 }
 
 impl Leaver {
@@ -58,7 +60,10 @@ impl Leaver {
             ticks.tick().await;
             let cluster = Arc::clone(&self.replica.node.cluster.borrow());
             let ended = self.copied_until(&cluster).await;
-            if was_copied && let Some(ended) = ended {
+            if was_copied
+                && let Some(ended) = ended
+                && self.exemplars.finish(&self.replica, &cluster).await
+            {
                 self.leave(cluster.version, ended).await;
             }
             was_copied = ended.is_some();
@@ -70,6 +75,7 @@ impl Leaver {
         let (me, now) = (self.replica.node.id(), self.replica.node.now());
         if !self.is_idle(cluster, me) {
             self.idle_since = None;
+            self.exemplars = ExemplarHandover::default();
             return None;
         }
         self.idle_since.take_if(|since| since.is_ahead_of(now));

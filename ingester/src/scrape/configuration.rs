@@ -41,7 +41,10 @@ impl ConfigFollower {
             jobs: watch::channel(Arc::default()).0,
         };
         match saved.map(|saved| read_config(&bundle_of(saved))) {
-            Some(Ok(config)) => this.apply(config),
+            Some(Ok(config)) => {
+                resize_exemplars(&this.scraping, config.storage.max_exemplars);
+                this.apply(config);
+            }
             Some(Err(error)) => warn!(error = %Chain(&error), "invalid saved configuration"),
             None => {}
         }
@@ -65,7 +68,9 @@ impl ConfigFollower {
             let Some(config) = config else {
                 continue;
             };
-            self.resize_exemplars(config.storage.max_exemplars).await;
+            let scraping = Arc::clone(&self.scraping);
+            let resize = move || resize_exemplars(&scraping, config.storage.max_exemplars);
+            self.scraping.node.offload().run(resize).await;
             fetch::export_traces(config.tracing.as_ref(), &self.scraping.node.components);
             self.apply(config);
             let (version, n_jobs) = (message.version, self.jobs.borrow().len());
@@ -108,16 +113,13 @@ impl ConfigFollower {
         let (features, components) = (self.features, &self.scraping.node.components);
         Job::new(settings, window, self.max_body_size, features, components)
     }
+}
 
-    async fn resize_exemplars(&self, max_exemplars: i64) {
-        let max = usize::try_from(max_exemplars).unwrap_or(0);
-        let scraping = Arc::clone(&self.scraping);
-        let resize = move || match &scraping.storage.exemplars {
-            Some(exemplars) => exemplars.resize(max),
-            None => Ok(()),
-        };
-        if let Err(error) = self.scraping.node.offload().run(resize).await {
-            warn!(error = %Chain(&error), "resizing the exemplar storage failed");
-        }
+/// Blocks.
+fn resize_exemplars(scraping: &Scraping, max: i64) {
+    if let Some(exemplars) = &scraping.storage.exemplars
+        && let Err(error) = exemplars.resize(usize::try_from(max).unwrap_or(0))
+    {
+        warn!(error = %Chain(&error), "resizing the exemplar storage failed");
     }
 }

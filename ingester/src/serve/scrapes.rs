@@ -8,7 +8,7 @@ use tonic::{Request, Response, Status};
 use super::{service::Service, time_range};
 use crate::{
     error::status,
-    replication::{last_rows, ship},
+    replication::{exemplars, last_rows, ship},
 };
 
 /// How often a call checks the targets that it waits for.
@@ -79,5 +79,14 @@ impl Scrapes for Service {
         )
         .await?;
         Ok(Response::new(v1::CopyRowsResponse {}))
+    }
+
+    async fn adopt_exemplars(
+        &self,
+        request: Request<v1::AdoptExemplarsRequest>,
+    ) -> Result<Response<v1::AdoptExemplarsResponse>, Status> {
+        cluster::check_role(&request, Role::Ingester)?;
+        exemplars::adopt(&self.0.replica, request.into_inner().series).await?;
+        Ok(Response::new(v1::AdoptExemplarsResponse {}))
     }
 }

@@ -102,6 +102,7 @@ pub(super) fn verdicts(state: &State, findings: &Findings, excuses: &Excuses) ->
         judge.losses(),
         judge.values(),
         judge.exemplars(),
+        judge.kept_exemplars(),
         judge.types(),
         judge.repeats(),
         judge.order(),
@@ -322,6 +323,27 @@ impl Judge<'_> {
                     ),
                     Some(_) => None,
                 },
+            );
+        }
+        verdict
+    }
+
+    /// Queries find each exemplar that was sent, unless a disk may have lost it.
+    fn kept_exemplars(&self) -> Verdict {
+        let mut verdict = Verdict::new("stored exemplars", 100);
+        for (key, accepted) in &self.state.receiver.exemplars {
+            let Some(&sent) = accepted
+                .first()
+                .filter(|at| Some(**at) < self.state.cutoff())
+            else {
+                continue;
+            };
+            let is_lost = !self.findings.exemplars.contains(key);
+            let is_excused =
+                Some(key.1) < self.excuses.last_loss || any_in(&self.excuses.crashes, key.1, sent);
+            verdict.judge_unless(
+                is_lost && is_excused,
+                is_lost.then(|| format!("the exemplar {key:?} is no longer stored")),
             );
         }
         verdict

@@ -1,6 +1,6 @@
 //! The host around the cluster: its targets, its clients, its receiver and the editor of its configuration.
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     convert::Infallible,
     fmt,
     ops::Range,
@@ -11,7 +11,7 @@ use std::{
 use bytes::Bytes;
 use fastrand::Rng;
 use futures::future::join_all;
-use http::{Request, Response, StatusCode};
+use http::{Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt as _, Full};
 use hyper::{body::Incoming, server::conn::http1, service::service_fn};
 use hyper_util::rt::TokioIo;
@@ -62,6 +62,8 @@ pub(super) struct State {
 /// What the cluster says in the end.
 pub(super) struct Findings {
     pub(super) stored: BTreeMap<Series, Samples>,
+    /// The series and value of each stored exemplar.
+    pub(super) exemplars: BTreeSet<(Series, i64)>,
     /// By how much the counters of failed samples have grown after one more late sample.
     pub(super) n_counted: u64,
 }
@@ -183,6 +185,9 @@ impl World {
         let stored = client.query(all, (-10_000_000, self.now())).await?.series;
         Ok(Findings {
             stored,
+            exemplars: stored_exemplars(client)
+                .await
+                .ok_or("the query for exemplars has failed")?,
             n_counted: grown.sum(),
         })
     }
@@ -251,4 +256,21 @@ async fn n_failed(client: Client<'_>, user: &User) -> BTreeMap<Host, u64> {
         counts.extend(count.await.map(|n| (to, n)));
     }
     counts
+}
+
+async fn stored_exemplars(client: Client<'_>) -> Option<BTreeSet<(Series, i64)>> {
+    let path = "/api/v1/query_exemplars?query=%7Bjob!%3D%22%22%7D";
+    let mut all = BTreeSet::new();
+    for one in client
+        .data(Method::GET, path, Vec::new())
+        .await?
+        .as_array()?
+    {
+        let label = |name| one["seriesLabels"][name].as_str().unwrap_or("").to_owned();
+        for exemplar in one["exemplars"].as_array()? {
+            let value: f64 = exemplar["value"].as_str()?.parse().ok()?;
+            all.insert((["__name__", "job", "instance"].map(label), value as i64));
+        }
+    }
+    Some(all)
 }

@@ -142,12 +142,6 @@ impl Link {
         let metadata = state.metadata();
         let before = sent.metadata.replace(Arc::clone(&metadata));
         let is_changed = before.is_none_or(|before| !Arc::ptr_eq(&before, &metadata));
-        let exemplars = exemplars
-            .iter()
-            .map(|(labels, exemplar)| v1::SeriesExemplars {
-                labels: Some(labels.into()),
-                exemplars: vec![exemplar.into()],
-            });
         Some(v1::ShippedRow {
             group: state.key.0,
             slot_millis: row.slot.as_millis(),
@@ -157,7 +151,7 @@ impl Link {
             metadata: is_changed.then(|| v1::MetadataResponse {
                 metrics: metadata.iter().map(|entry| to_message(entry)).collect(),
             }),
-            exemplars: exemplars.collect(),
+            exemplars: proto::exemplar_messages(exemplars.iter()),
             started_millis: scrape.started_at.map_or(0, Timestamp::as_millis),
             duration_seconds: scrape.duration_seconds,
             warning: scrape.error.clone(),
