@@ -197,7 +197,7 @@ OF_NETWORK = {
 DECIDE = "ingester/src/forward/decide"
 DELIVER = "ingester/src/forward/deliver"
 OF_SENDING = {
-    "1-no-notes": ("sending", instead("ingester/src/forward/arrivals.rs", "is_late", "false", "{} &&")),
+    "1-no-notes": ("sending", instead(f"{DECIDE}/state.rs", "is_late", "false", "{} &&")),
     "1-no-marks": ("sending", skip("ingester/src/forward/queue/pages.rs", "state.marks.add_messages(page.marks, self.host.node.now())")),
     "1-no-types": ("sending", never("ingester/src/forward/queue/origins.rs", "request.wants_metadata")),
     "1-no-exemplars": ("sending", instead(f"{DECIDE}/scraped.rs", "one.key.at < progress.next", "false")),
@@ -210,7 +210,10 @@ OF_SENDING = {
     "4-no-count": ("sending", skip(f"{DELIVER}/endpoint.rs", "count(&self.metrics.failed, failed)")),
     "5-no-ends": ("sending", instead(f"{DECIDE}/scraped.rs", "next.at <= header.at", "true")),
 }
-MUTATIONS = OF_PROTOCOL | OF_RULER | OF_ARCHIVE | OF_NETWORK | OF_SENDING
+OF_EXEMPLARS = {
+    "exemplars-stay": ("shrinking", instead("ingester/src/replication/exemplars.rs", "!page.is_empty()", "false")),
+}
+MUTATIONS = OF_PROTOCOL | OF_RULER | OF_ARCHIVE | OF_NETWORK | OF_SENDING | OF_EXEMPLARS
 
 
 def mutated_sources():

@@ -21,5 +21,5 @@ mod sender;
 mod service;
 
 pub(crate) use self::{
-    arrivals::Order, deliver::ForwardMetrics, queue::HeldRow, queues::Forwarding, service::Service,
+    decide::Order, deliver::ForwardMetrics, queue::HeldRow, queues::Forwarding, service::Service,
 };

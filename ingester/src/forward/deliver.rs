@@ -12,11 +12,6 @@ mod packer;
 mod settings;
 
 pub(crate) use self::{
-    batch::EXEMPLARS,
-    endpoint::Endpoint,
-    lanes::{Effort, Lanes},
-    metadata::send_metadata,
-    metrics::ForwardMetrics,
-    packer::Packer,
-    settings::QueueSettings,
+    batch::EXEMPLARS, endpoint::Endpoint, lanes::Lanes, metadata::send_metadata,
+    metrics::ForwardMetrics, packer::Packer, settings::QueueSettings,
 };

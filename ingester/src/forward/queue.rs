@@ -6,13 +6,11 @@ mod origins;
 mod pages;
 mod read;
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Weak},
-};
+use std::sync::{Arc, Weak};
 
-use coverage::{Coverage, ShardSet, ShardTimes};
-use model::{GroupKey, TimeRange, Timestamp};
+use coverage::{Coverage, ShardSet};
+use foldhash::HashSet;
+use model::{GroupKey, Timestamp};
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message as _;
 use proto::v1;
@@ -24,9 +22,8 @@ use tracing::warn;
 use self::{
     journal::Journal,
     keys::{FAMILY, Keys},
-    origins::OriginIndex,
 };
-use super::decide::{HEAD_START, Marks, Position, Unread, next_page};
+use super::decide::{HEAD_START, Position, State, next_page};
 use crate::{node::Node, storage::Storage, targets::Targets};
 
 /// The target and slot of a row that waits until this value is dropped, since its overflow has earlier samples of its series.
@@ -37,8 +34,8 @@ pub(super) struct Host {
     pub(super) node: Arc<Node>,
     pub(super) storage: Arc<Storage>,
     pub(super) targets: Targets,
-    /// The sorted groups of each push.
-    pub(super) pushes: OpenWrites<Vec<GroupKey>>,
+    /// The groups of each push.
+    pub(super) pushes: OpenWrites<HashSet<GroupKey>>,
     pub(super) overflow: OpenWrites<(GroupKey, Timestamp)>,
     /// Keeps reading and encoding to one core, however far the queues are behind.
     pub(super) core: Semaphore,
@@ -56,32 +53,6 @@ pub(super) struct Queue {
     keys: Keys,
     /// Its holder takes no other lock, and does not use the disk.
     state: Mutex<State>,
-}
-
-#[derive(Default)]
-pub(super) struct State {
-    pub(super) position: Position,
-    pub(super) marks: Marks,
-    /// The shards that this ingester sends.
-    pub(super) held: ShardSet,
-    /// The shards that this process has ever held, whose newest marks it may have.
-    pub(super) once_held: ShardSet,
-    /// The shards that it has asked the other ingesters for.
-    pub(super) requested: ShardSet,
-    pub(super) unread: BTreeMap<GroupKey, Unread>,
-    /// The times in which each group may have records in the journal.
-    recorded: BTreeMap<GroupKey, TimeRange>,
-    /// The group whose records are being deleted, and the earliest record that it has got meanwhile.
-    added_since_trim: Option<(GroupKey, Timestamp)>,
-    origins: OriginIndex,
-    /// The earliest time that reachable ingesters have left to send.
-    pub(super) sent_until: Timestamp,
-    /// When and why a request has last failed.
-    pub(super) last_error: Option<(Timestamp, String)>,
-    pub(super) sends_exemplars: bool,
-    /// The exemplars that were left out of the journal, until the metrics count them.
-    pub(super) n_dropped_exemplars: u64,
-    is_deleted: bool,
 }
 
 impl<T> OpenWrites<T> {
@@ -160,13 +131,7 @@ impl Queue {
     pub(super) fn merge(&self, message: &v1::QueuePosition) -> Option<()> {
         let theirs = Position::of_message(message)?;
         let now = self.host.node.now();
-        let mut state = self.state();
-        if !state.position.sent.is_empty() && state.position.has_begun_beside(&theirs, now) {
-            state.position.sent = ShardTimes::new();
-            state.marks = Marks::default();
-            state.held = ShardSet::EMPTY;
-        }
-        state.position.merge(&theirs, now);
+        self.state().merge(&theirs, now);
         Some(())
     }
 
@@ -229,17 +194,12 @@ impl Queue {
         self.save_all();
     }
 
-    /// Forgets what is no longer needed, since everything before `sent_until` was sent or skipped. Blocks.
+    /// Trims the journal and the state. Blocks.
     pub(super) fn expire(&self, sent_until: Timestamp) {
         let kept = self.host.storage.db.first_kept()..Timestamp::MAX;
         let unsent = self.state().position.unsent().within(kept);
-        // Without its mark, a record that is still there would be sent again.
-        if logged(self.journal().trim(sent_until, &unsent)).is_some() {
-            self.state().marks.expire(sent_until);
-        }
-        let mut state = self.state();
-        let oldest = std::mem::replace(&mut state.sent_until, sent_until) - super::decide::MAX_STEP;
-        state.unread.retain(|_, unread| unread.position >= oldest);
+        let trimmed = logged(self.journal().trim(sent_until, &unsent));
+        self.state().expire(sent_until, trimmed.is_some());
     }
 }
 

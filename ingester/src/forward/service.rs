@@ -61,9 +61,7 @@ impl forwarding_server::Forwarding for Service {
             let mut shards = ShardSet::decode(&message.shards).map_err(WireError::from)?;
             let start = message.start.unwrap_or_default();
             let slots = message.slots.map(TryInto::try_into).transpose()?;
-            let state = queue.state();
-            let held = state.held.union(&state.requested);
-            drop(state);
+            let held = queue.state().holding.claimed();
             // The marks of a shard are complete once it is no longer held.
             if start.has_marks {
                 shards = shards.difference(&held);

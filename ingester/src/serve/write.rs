@@ -234,14 +234,15 @@ impl Push {
                 .node
                 .stamp(Outcome::Success, serving.node.rank(group))
         };
-        let open = serving.forwarding.begin_push(&series, order);
-        let outcome = if self.kind.is_accepted() || self.kind.is_any_order() {
-            serving.storage.db.append_unordered(&series, &stamp)?
-        } else {
-            serving.storage.db.append_pushed(&series, &stamp)?
+        let append = || {
+            if self.kind.is_accepted() || self.kind.is_any_order() {
+                serving.storage.db.append_unordered(&series, &stamp)
+            } else {
+                serving.storage.db.append_pushed(&series, &stamp)
+            }
         };
-        let exemplars = serving.storage.store_exemplars(exemplars);
-        let journaled = open.map(|open| open.finish(&outcome, exemplars));
+        let forwarding = &serving.forwarding;
+        let (outcome, journaled) = forwarding.store_push(&series, exemplars, order, append)?;
         let has_metadata = !metadata.is_empty();
         serving.targets.metadata_store().push(metadata)?;
         if !series.is_empty() || has_metadata {
@@ -255,7 +256,7 @@ impl Push {
             .histograms
             .inc_by(n_histograms.sum());
         let rejected = Rejected::by_database(serving, &series, &outcome.rejected);
-        Ok((rejected, journaled.unwrap_or_default()))
+        Ok((rejected, journaled))
     }
 }
 

@@ -2,12 +2,59 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use merge::Sharing;
-use model::{GroupKey, InstanceHash, Labels};
+use model::{GroupKey, InstanceHash, Labels, MAX_END_DELAY, TimeRange, Timestamp};
 use proto::v1;
+use tsdb::DictionaryId;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
+
+use super::{MAX_LEAD, MAX_STEP};
 
 /// The members of a bundle. A target goes by the key of its overflow, so that the two are one member.
 pub(crate) type Bundle = BTreeSet<GroupKey>;
+
+/// The origins of the groups that this ingester stores.
+#[derive(Default)]
+pub(crate) struct OriginIndex {
+    dictionaries: BTreeMap<(GroupKey, DictionaryId), Origins>,
+    /// Whether it has the backlog of the previous process.
+    pub(crate) is_loaded: bool,
+}
+
+/// The origins of the series of one dictionary.
+pub(crate) struct Origins {
+    pub(crate) all: BTreeSet<u64>,
+    /// The number of its series that were looked at in memory.
+    pub(crate) n_series: usize,
+    /// When the dictionary was in use.
+    time: TimeRange,
+}
+
+impl OriginIndex {
+    pub(crate) fn touch(&mut self, key: (GroupKey, DictionaryId), time: TimeRange) -> &mut Origins {
+        let new = Origins {
+            all: BTreeSet::new(),
+            n_series: 0,
+            time,
+        };
+        let entry = self.dictionaries.entry(key).or_insert(new);
+        entry.time = entry.time.union(time);
+        entry
+    }
+
+    /// Returns the origins that the next rounds may meet, once they are loaded. Forgets those that ended before the first `unsent` time.
+    pub(crate) fn current(&mut self, unsent: Timestamp) -> Option<Vec<v1::GroupOrigins>> {
+        let all = self.is_loaded.then_some(&mut self.dictionaries)?;
+        all.retain(|_, entry| entry.time.end() + MAX_END_DELAY >= unsent);
+        let mut groups = Vec::new();
+        for (&(GroupKey(group), _), entry) in all {
+            if entry.time.start() <= unsent + MAX_LEAD + MAX_STEP {
+                let origins = entry.all.iter().copied().collect();
+                groups.push(v1::GroupOrigins { group, origins });
+            }
+        }
+        Some(groups)
+    }
+}
 
 /// Returns the **origin** of a series. Equal series have the same origin, and most targets have only one.
 ///

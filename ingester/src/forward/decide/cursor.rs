@@ -2,10 +2,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use foldhash::HashMap;
-use model::{GroupKey, Millis, NodeId, Timestamp};
+use model::{GroupKey, Millis, NodeId, Shard, Timestamp};
 use proto::v1;
 
-use super::{Excerpt, MAX_STEP, Mark, Marks, Plan, Position, Stored, pushed, scraped};
+use super::{Excerpt, MAX_STEP, Mark, Plan, State, Stored, pushed, scraped};
 
 /// The groups that a round has yet to read, each with the sources that have listed it.
 pub(crate) type Listed = BTreeMap<GroupKey, BTreeSet<NodeId>>;
@@ -54,12 +54,8 @@ pub(crate) struct Cursor {
 
 impl Cursor {
     /// Takes the next bundle from `plan`, or else the next group from `listed`.
-    pub(crate) fn next(
-        plan: &mut Plan,
-        listed: &mut Listed,
-        marks: &Marks,
-        position: &Position,
-    ) -> Option<Self> {
+    pub(crate) fn next(plan: &mut Plan, listed: &mut Listed, state: &State) -> Option<Self> {
+        let marks = &state.marks;
         let mut bundle = plan.bundles.pop();
         let keys = |member: GroupKey| [GroupKey::for_target(member.0), member];
         let gap_end = |member| {
@@ -104,7 +100,7 @@ impl Cursor {
                     sources: listed.remove(&key).unwrap_or_default(),
                     position: window.start,
                     next: first_slot.unwrap_or(Timestamp::MIN),
-                    oldest_marked: position.oldest_marked(key, window.start),
+                    oldest_marked: state.position.oldest_marked(key, window.start),
                     sent,
                 };
                 cursor.groups.insert(key, progress);
@@ -200,8 +196,8 @@ impl Cursor {
         excerpts
     }
 
-    /// Returns the time from which the groups may have unsent samples after the last step, and these groups.
-    pub(crate) fn finish(self, period: Millis) -> (Timestamp, impl Iterator<Item = GroupKey>) {
+    /// Returns the time from which the groups may have unsent samples after the last step, and their shards.
+    pub(crate) fn finish(self, period: Millis) -> (Timestamp, impl Iterator<Item = Shard>) {
         let end = if self.is_stuck {
             self.reached
         } else {
@@ -211,6 +207,6 @@ impl Cursor {
         if self.is_stuck || self.newest.is_some() {
             end = end.floor(period);
         }
-        (end, self.groups.into_keys())
+        (end, self.groups.into_keys().map(GroupKey::shard))
     }
 }

@@ -207,10 +207,7 @@ pub(crate) fn next_page(page: &[v1::Mark]) -> Option<GroupKey> {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn at(seconds: i64) -> Timestamp {
-        Timestamp::from_millis(seconds * 1000)
-    }
+    use crate::forward::decide::at;
 
     fn mark(since: i64, until: i64, series: &[(u64, i64)]) -> Mark {
         Mark {

@@ -1,10 +1,8 @@
 //! Chooses the time that the next round sends of each shard, and the ingesters from which it reads.
-use std::collections::BTreeMap;
-
 use coverage::{ShardSet, ShardTimes};
-use model::{GroupKey, Millis, NodeId, Shard, Timestamp};
+use model::{GroupKey, Millis, NodeId, Timestamp};
 
-use super::{Bundle, View, first_times};
+use super::{Bundle, View, turn::first_times};
 
 /// The longest time range of a round.
 pub(crate) const MAX_STEP: Millis = Millis::from_seconds(15 * 60);
@@ -25,6 +23,8 @@ pub(crate) struct Plan {
     pub(crate) first: Timestamp,
     /// Whether the round leaves a backlog that the next one could send at once.
     pub(crate) is_behind: bool,
+    /// The time between rounds. Positions are multiples of it where possible, which keeps their encoding small.
+    pub(super) period: Millis,
 }
 
 /// The time that a round sends of some shards.
@@ -42,18 +42,18 @@ pub(crate) struct Window {
 }
 
 impl Plan {
-    /// Positions are multiples of `period` where possible, which keeps their encoding small.
-    pub(crate) fn new(view: &View<'_>, period: Millis) -> Self {
+    pub(crate) fn new(view: &View, sent: &ShardTimes, period: Millis) -> Self {
         let now = view.wanted.end;
         let mut nodes = Vec::from_iter(view.answers.keys().copied());
         let watermark_of = |node: &NodeId| view.answers[node].watermark;
         let silent = view.lacking(&nodes);
-        let mut unsent = ShardTimes::of(ShardSet::ALL, view.wanted.clone()).difference(view.sent);
+        let mut unsent = ShardTimes::of(ShardSet::ALL, view.wanted.clone()).difference(sent);
         if view.skips_silent {
             unsent = unsent.difference(&silent);
         }
         let mut plan = Self::default();
         (plan.turn, plan.bundles) = view.turn(&unsent);
+        plan.period = period;
         plan.first = unsent.pieces().next().map_or(now, |(time, _)| time.start);
         let mut lead = (plan.first + MAX_LEAD).floor(period);
         if nodes.iter().any(|node| watermark_of(node) <= lead) {
@@ -97,28 +97,6 @@ impl Plan {
     pub(crate) fn window(&self, group: GroupKey) -> Option<&Window> {
         let mut all = self.windows.iter();
         all.find(|window| window.shards.contains(group.shard()))
-    }
-
-    /// Returns what the position gains by the round. `unfinished` has the shards with unsent samples, by the time of these.
-    pub(crate) fn sent(
-        &self,
-        unfinished: BTreeMap<Timestamp, Vec<Shard>>,
-        period: Millis,
-    ) -> ShardTimes {
-        let mut sent = ShardTimes::new();
-        for window in &self.windows {
-            let end = window.end.min(window.complete);
-            let end = if window.is_cut {
-                end
-            } else {
-                end.floor(period)
-            };
-            sent.insert(&window.shards, window.start..end);
-        }
-        for (since, shards) in unfinished {
-            sent.remove(&shards.into_iter().collect(), since..Timestamp::MAX);
-        }
-        sent
     }
 }
 

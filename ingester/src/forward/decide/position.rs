@@ -23,12 +23,12 @@ pub(crate) struct Position {
     /// The time that was sent before the clock was set back, and has not passed again.
     repeated: Option<TimeRange>,
     /// At most two notes for each group: the first one expires while the second one grows.
-    late: BTreeMap<GroupKey, Vec<LateSamples>>,
+    pub(super) late: BTreeMap<GroupKey, Vec<LateSamples>>,
 }
 
 /// A **note** of pushed samples that were older than the lookback or the queue when they arrived, so that a search would miss them.
 #[derive(Clone, Copy, Debug, PartialEq)]
-struct LateSamples {
+pub(super) struct LateSamples {
     arrived_before: Timestamp,
     sampled: TimeRange,
 }
@@ -163,10 +163,6 @@ impl Position {
         }
     }
 
-    pub(crate) fn noted_groups(&self) -> impl Iterator<Item = GroupKey> {
-        self.late.keys().copied()
-    }
-
     /// Returns the timestamps of the late samples of `group` that may be unsent.
     pub(crate) fn noted(&self, group: GroupKey) -> impl Iterator<Item = TimeRange> {
         let notes = self.late.get(&group).into_iter().flatten();
@@ -207,10 +203,7 @@ impl Position {
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    fn at(seconds: i64) -> Timestamp {
-        Timestamp::from_millis(seconds * 1000)
-    }
+    use crate::forward::decide::at;
 
     #[test]
     fn a_new_member_does_not_erase_the_backlog() {

@@ -43,12 +43,8 @@ impl Record {
         exemplars: &[(Labels, Exemplar)],
         now: Timestamp,
     ) -> Self {
-        let message = |of_series: &[(Labels, Exemplar)]| v1::SeriesExemplars {
-            labels: Some((&of_series[0].0).into()),
-            exemplars: of_series.iter().map(|(_, one)| one.into()).collect(),
-        };
         let content = v1::JournalRecord {
-            exemplars: exemplars.chunk_by(|a, b| a.0 == b.0).map(message).collect(),
+            exemplars: proto::exemplar_messages(exemplars),
             ..v1::JournalRecord::default()
         };
         Self::new(group, at, content, now)

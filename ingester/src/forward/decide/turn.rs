@@ -1,34 +1,16 @@
 //! Whose turn each shard is. Ingesters with the same reports come to the same result.
-use std::{collections::BTreeMap, ops::Range};
+use std::collections::BTreeMap;
 
-use coverage::{Coverage, Lifetime, ShardSet, ShardTimes, missing};
+use coverage::{ShardSet, ShardTimes, missing};
 use model::{GroupKey, NodeId, Timestamp};
-use proto::v1;
 
-use super::{Bundle, bundles};
+use super::{Bundle, View, bundles};
 
-/// What an ingester knows before a round.
-pub(crate) struct View<'a> {
-    pub(crate) me: NodeId,
-    /// The times that the receiver should get, up to the present.
-    pub(crate) wanted: Range<Timestamp>,
-    pub(crate) sent: &'a ShardTimes,
-    /// The coverage of each ingester that has answered, including `me`.
-    pub(crate) answers: &'a BTreeMap<NodeId, Coverage>,
-    /// Ingesters of earlier releases have no entry. Their groups are in no bundle, and others cannot read from them.
-    pub(crate) origins: &'a BTreeMap<NodeId, v1::Origins>,
-    /// The shards of which each ingester is the first replica, then the second, and so on.
-    pub(crate) ranks: &'a BTreeMap<(usize, NodeId), ShardSet>,
-    pub(crate) lifetimes: &'a [Lifetime],
-    /// Whether later rows go ahead of those that only silent ingesters may have.
-    pub(crate) skips_silent: bool,
-}
-
-impl View<'_> {
+impl View {
     /// Returns the shards and times of which ingesters other than `nodes` may have further samples.
     pub(super) fn lacking(&self, nodes: &[NodeId]) -> ShardTimes {
         let answers = Vec::from_iter(nodes.iter().map(|node| (*node, &self.answers[node])));
-        missing(self.wanted.clone(), &answers, self.lifetimes).silent
+        missing(self.wanted.clone(), &answers, &self.lifetimes).silent
     }
 
     /// Returns the shards of `unsent` that are the turn of `me`, and the bundles among them.

@@ -82,10 +82,13 @@ impl BatchBuilder {
     }
 
     /// Returns the request unless it is empty, and begins the next one.
-    pub(crate) fn take(&mut self) -> Option<Batch> {
-        (!self.batch.entries.is_empty()).then(|| Batch {
+    pub(crate) fn take(&mut self, may_repeat: bool) -> Option<Batch> {
+        let batch = std::mem::take(&mut self.batch);
+        self.batch.entries.reserve(batch.entries.len());
+        (!batch.entries.is_empty()).then(|| Batch {
             body: self.encoder.take().into(),
-            ..std::mem::take(&mut self.batch)
+            may_repeat,
+            ..batch
         })
     }
 }

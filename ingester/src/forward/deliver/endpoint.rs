@@ -210,11 +210,7 @@ impl Verdict {
 /// Returns the pause that a `Retry-After` header asks for, in seconds or as a date.
 fn retry_after(text: &str, now: Timestamp) -> Option<Duration> {
     let pause = match chrono::DateTime::parse_from_rfc2822(text) {
-        Ok(date) => Duration::from_millis(
-            (date.timestamp_millis() - now.as_millis())
-                .try_into()
-                .ok()?,
-        ),
+        Ok(date) => (Timestamp::from_millis(date.timestamp_millis()) - now).to_std(),
         Err(_) => Duration::from_secs(text.parse().ok()?),
     };
     (!pause.is_zero()).then(|| pause.min(MAX_RETRY_AFTER))

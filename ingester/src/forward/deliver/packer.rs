@@ -12,7 +12,7 @@ use super::{
     metadata::MetadataIndex,
 };
 use crate::{
-    forward::decide::{Excerpt, Mark, Point, Single, series_hash},
+    forward::decide::{Excerpt, Extent, Mark, Point, SentSample, Single, series_hash},
     storage::metadata::from_message,
 };
 
@@ -24,23 +24,6 @@ pub(crate) struct Parcel {
     /// The number of excerpts of which the lane has nothing left after this request.
     pub(crate) n_excerpts: usize,
     pub(crate) samples: Vec<SentSample>,
-}
-
-/// A sample or an exemplar in a request. It gets a mark of its own if its round ends before the receiver has all of its excerpt.
-pub(crate) struct SentSample {
-    /// The number of the excerpt in the round.
-    pub(crate) excerpt: usize,
-    /// The [hash](series_hash) of its series.
-    pub(crate) series: u64,
-    pub(crate) extent: Extent,
-}
-
-/// What the receiver has of a series when it has a sample.
-#[derive(Clone, Copy)]
-pub(crate) enum Extent {
-    /// All samples up to this slot.
-    UpTo(Timestamp),
-    Only(Single),
 }
 
 pub(crate) struct Packer {
@@ -127,19 +110,16 @@ impl Packer {
                 }));
             }
             self.marks.push((excerpt.slice.group, excerpt.mark));
-            let metadata =
-                self.pushed_metadata
-                    .as_ref()
-                    .map(|pushed| match &excerpt.metadata[..] {
-                        [] => Arc::clone(pushed),
-                        of_target => MetadataIndex::new(of_target.to_vec()),
-                    });
+            let index = |pushed| match &excerpt.metadata[..] {
+                [] => Arc::clone(pushed),
+                of_target => MetadataIndex::new(of_target.to_vec()),
+            };
             let series = excerpt.slice.series.iter();
             self.routed.push(Routed {
                 routes: series.map(|one| self.route(&one.labels)).collect(),
                 slice: excerpt.slice,
                 exemplars: excerpt.exemplars,
-                metadata,
+                metadata: self.pushed_metadata.as_ref().map(index),
             });
         }
         if self.routed.len() > 1 {
@@ -149,12 +129,12 @@ impl Packer {
     }
 
     fn route(&self, own: &Labels) -> Option<Route> {
+        let name = Some(own.metric_name()).filter(|name| !cluster::is_usage_metric(name))?;
         let relabeled = match self.endpoint.settings.labels(own)? {
             Cow::Borrowed(_) => None,
             Cow::Owned(labels) => Some(labels),
         };
         let series = series_hash(own);
-        let name = own.metric_name();
         Some(Route {
             lane: match self.lanes.len() as u64 {
                 1 => 0,
@@ -248,14 +228,8 @@ impl Packer {
         let lane = usize::from(route.lane);
         if is_v1 && histogram.is_some() && !exemplars.is_empty() {
             // Prometheus reads the exemplars of an entry before its histogram, and ignores them if the series is new.
-            self.lanes[lane].add(
-                &Entry {
-                    exemplars: &[],
-                    ..entry
-                },
-                true,
-                self.row,
-            );
+            let exemplars = &[];
+            self.lanes[lane].add(&Entry { exemplars, ..entry }, true, self.row);
             self.lanes[lane].add(&entry, false, self.row);
         } else {
             self.lanes[lane].add(&entry, true, self.row);
@@ -314,15 +288,12 @@ impl Packer {
     }
 
     fn close(&mut self, lane: usize) {
-        let mut batch: Option<Batch> = self.lanes[lane].take();
-        batch
-            .iter_mut()
-            .for_each(|batch| batch.may_repeat = self.may_repeat);
+        let next = Vec::with_capacity(self.samples[lane].len());
         self.ready.push(Parcel {
             lane,
-            batch,
+            batch: self.lanes[lane].take(self.may_repeat),
             n_excerpts: self.n_packed,
-            samples: std::mem::take(&mut self.samples[lane]),
+            samples: std::mem::replace(&mut self.samples[lane], next),
         });
     }
 

@@ -53,7 +53,6 @@ impl QueueSettings {
     /// Returns the labels under which a series goes to the [encoder](Self::encoder), or `None` if it is dropped.
     pub(crate) fn labels<'l>(&self, own: &'l Labels) -> Option<Cow<'l, Labels>> {
         let labels = match &self.remote.relabel[..] {
-            _ if cluster::is_usage_metric(own.metric_name()) => None,
             [] => Some(Cow::Borrowed(own)),
             rules if self.external_labels.is_empty() => relabel(own, rules).map(Cow::Owned),
             rules => relabel(&own.with_defaults(&self.external_labels), rules).map(Cow::Owned),

@@ -2,7 +2,7 @@
 use std::ops::Range;
 
 use coverage::ShardTimes;
-use model::{GroupKey, Millis, TimeRange, Timestamp, protocol::PUSH_SPREAD};
+use model::{GroupKey, TimeRange, Timestamp, protocol::PUSH_SPREAD};
 use parking_lot::Mutex;
 use prost::Message as _;
 use proto::v1;
@@ -13,34 +13,11 @@ use crate::forward::decide::{Record, RecordKey, half_open};
 
 /// The most records that are deleted with one write.
 const MAX_DELETIONS: usize = 10_000;
-/// Exemplars take far more space than samples, so a longer backlog gets no more of them.
-const MAX_EXEMPLAR_BACKLOG: Millis = Millis::from_seconds(2 * 3600);
 
 pub(crate) struct Journal<'a> {
     pub(super) store: &'a dyn Store,
     pub(super) keys: Keys,
     pub(super) state: &'a Mutex<State>,
-}
-
-impl State {
-    /// Returns true if a new `record` belongs into the journal. Counts the exemplars that a long backlog drops.
-    pub(crate) fn admit(&mut self, record: &Record, now: Timestamp) -> bool {
-        let series = record.content.exemplars.iter();
-        let n_exemplars: u64 = series.map(|one| one.exemplars.len() as u64).sum();
-        let is_far_behind = self.sent_until < now - MAX_EXEMPLAR_BACKLOG;
-        if self.sends_exemplars && is_far_behind {
-            self.n_dropped_exemplars += n_exemplars;
-        }
-        n_exemplars == 0 || self.sends_exemplars && !is_far_behind
-    }
-
-    fn extend_recorded(&mut self, group: GroupKey, time: TimeRange) {
-        let known = self.recorded.entry(group).or_insert(time);
-        *known = known.union(time);
-        if let Some((_, first)) = self.added_since_trim.as_mut().filter(|one| one.0 == group) {
-            *first = time.start().min(*first);
-        }
-    }
 }
 
 impl Journal<'_> {
@@ -54,7 +31,7 @@ impl Journal<'_> {
             let last = self.store.last(FAMILY, records.clone())?;
             let last = last.and_then(|(key, _)| RecordKey::parse(&key));
             let time = TimeRange::between(first.at, last.unwrap_or(first).at);
-            self.state.lock().extend_recorded(first.group, time);
+            self.state.lock().add_recorded(first.group, time);
             rest.from = records.to.expect("the kind of a key is not 0xff");
         }
         Ok(())
@@ -71,12 +48,7 @@ impl Journal<'_> {
         }
         let mut state = self.state.lock();
         for Record { key, .. } in records {
-            let time = TimeRange::at(key.at);
-            state.extend_recorded(key.group, time);
-            if key.group.is_pushed() {
-                let unread = state.unread.entry(key.group).or_default();
-                unread.add(half_open(time));
-            }
+            state.add_recorded(key.group, TimeRange::at(key.at));
         }
         Ok(())
     }
@@ -114,7 +86,7 @@ impl Journal<'_> {
         let end = sent_until - PUSH_SPREAD;
         let all = self.state.lock().recorded.clone();
         for (group, time) in all.into_iter().filter(|(_, time)| time.start() < end) {
-            self.state.lock().added_since_trim = Some((group, Timestamp::MAX));
+            self.state.lock().begin_trim(group);
             let mut first_kept = end;
             let mut batch = Batch::new();
             for (record, n_read) in self.scan(group, time.start()..end)?.zip(1..) {
@@ -129,14 +101,7 @@ impl Journal<'_> {
                 }
             }
             self.store.write(batch)?;
-            let mut state = self.state.lock();
-            let added = state.added_since_trim.take().filter(|one| one.0 == group);
-            if let Some((_, first_added)) = added
-                && let Some(time) = state.recorded.remove(&group)
-                && let Ok(rest) = TimeRange::new(first_kept.min(first_added), time.end())
-            {
-                state.recorded.insert(group, rest);
-            }
+            self.state.lock().end_trim(group, first_kept);
         }
         Ok(())
     }

@@ -28,8 +28,8 @@ impl Queue {
         let groups = db.groups(|shard| shards.contains(shard), time);
         let mut groups = groups.map_err(|error| status(&error))?;
         let state = self.state();
-        let late = (state.position.noted_groups()).chain(state.recorded.keys().copied());
-        groups.extend(late.filter(|group| group.is_pushed() && shards.contains(group.shard())));
+        let late = state.late_groups();
+        groups.extend(late.filter(|group| shards.contains(group.shard())));
         Ok(v1::GroupsResponse {
             groups: groups.into_iter().map(|group| group.0).collect(),
             idle_end_millis: idle_end.as_millis(),

@@ -1,46 +1,14 @@
 //! The origins of the groups that this ingester stores, from which all ingesters derive the bundles. All methods block.
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use model::{GroupKey, Labels, MAX_END_DELAY, TimeRange};
+use model::{Labels, MAX_END_DELAY, TimeRange};
 use prost::Message as _;
 use proto::v1;
-use tsdb::{DictionaryId, TsdbError};
+use tsdb::TsdbError;
 use xxhash_rust::xxh3::xxh3_64;
 
 use super::Queue;
-use crate::{
-    forward::decide::{MAX_LEAD, MAX_STEP, origin},
-    storage::metadata::to_message,
-};
-
-#[derive(Default)]
-pub(super) struct OriginIndex {
-    dictionaries: BTreeMap<(GroupKey, DictionaryId), Origins>,
-    /// Whether it has the backlog of the previous process.
-    is_loaded: bool,
-}
-
-/// The origins of the series of one dictionary.
-struct Origins {
-    all: BTreeSet<u64>,
-    /// The number of its series that were looked at in memory.
-    n_series: usize,
-    /// When the dictionary was in use.
-    time: TimeRange,
-}
-
-impl OriginIndex {
-    fn touch(&mut self, key: (GroupKey, DictionaryId), time: TimeRange) -> &mut Origins {
-        let new = Origins {
-            all: BTreeSet::new(),
-            n_series: 0,
-            time,
-        };
-        let entry = self.dictionaries.entry(key).or_insert(new);
-        entry.time = entry.time.union(time);
-        entry
-    }
-}
+use crate::{forward::decide::origin, storage::metadata::to_message};
 
 impl Queue {
     /// Finds the origins of the unsent series that are only on disk, once in each process.
@@ -74,23 +42,13 @@ impl Queue {
         }
     }
 
-    /// Returns the origins that the next rounds may meet, once they are loaded. If the caller knows them, the answer has only their digest.
+    /// Returns `None` until the origins are loaded. If the caller knows them, the answer has only their digest.
     pub(crate) fn origins(&self, request: &v1::OriginsRequest) -> Option<v1::Origins> {
         self.update_origins();
         let mut answer = v1::Origins::default();
-        let mut state = Some(self.state()).filter(|state| state.origins.is_loaded)?;
+        let mut state = self.state();
         let since = state.sent_until.max(state.position.first_unsent());
-        let all = &mut state.origins.dictionaries;
-        all.retain(|_, entry| entry.time.end() + MAX_END_DELAY >= since);
-        for ((GroupKey(group), _), entry) in all {
-            if entry.time.start() <= since + MAX_LEAD + MAX_STEP {
-                let origins = entry.all.iter().copied().collect();
-                answer.groups.push(v1::GroupOrigins {
-                    group: *group,
-                    origins,
-                });
-            }
-        }
+        answer.groups = state.origins.current(since)?;
         drop(state);
         if request.wants_metadata {
             let all = self.host.targets.metadata_store().pushed();

@@ -1,137 +1,61 @@
 //! Reads one step of some groups as a **source**, for the own sender or that of another ingester. All methods block.
 use std::{ops::Range, time::Duration};
 
-use model::{
-    GroupKey, GroupSlice, MAX_END_DELAY, Millis, Outcome, RowHeader, TimeRange, Timestamp,
-};
-use proto::v1::{UnsentMember, UnsentRequest};
-use tsdb::{MAX_AHEAD, TsdbError};
+use model::{GroupKey, GroupSlice, MAX_END_DELAY, Millis, RowHeader, TimeRange, Timestamp};
+use proto::v1::UnsentRequest;
+use tsdb::TsdbError;
 
 use super::Queue;
-use crate::forward::decide::{LOOKBACK, Step, Stored, Unread, closed, half_open};
+use crate::forward::decide::{Scraping, Step, Stored, closed, half_open};
 
 /// A shorter time of a group is read at once, without looking at its size.
 const MIN_PIECE: Millis = Millis::from_seconds(60);
-/// Overflow that is this much older than a slot cannot overtake a sample in the row of that slot.
-const MAX_ROW_AGE: Millis = Millis::from_seconds(3600);
-
-/// A target with its overflow, or a pushed group.
-struct Member {
-    target: GroupKey,
-    /// `None` without a target.
-    next_slot: Option<Timestamp>,
-    rows: Vec<RowHeader>,
-    next_pushed: Timestamp,
-}
 
 impl Queue {
     pub(crate) fn read(&self, request: &UnsentRequest) -> Result<Step, TsdbError> {
+        let now = self.host.node.now();
+        let key = (request.token, self.host.storage.coverage().current(now).0);
+        let span = Millis::new(request.span_millis);
         let mut end = Timestamp::from_millis(request.until_millis);
         let mut members = Vec::new();
         for wanted in &request.members {
-            let target = GroupKey::for_target(wanted.group);
-            let next_slot = wanted.next_slot_millis.map(Timestamp::from_millis);
-            let member = members.push_mut(Member {
-                target,
-                next_slot,
-                rows: self.rows(target, next_slot.unwrap_or(end)..end)?,
-                next_pushed: Timestamp::from_millis(wanted.next_pushed_millis),
-            });
-            let unread = self.unread(wanted, request.token);
-            end = self.step_end(member, &unread, end, Millis::new(request.span_millis))?;
+            let member = members.push_mut(self.state().member(wanted, key, now));
+            if let Some(slots) = member.slots(end) {
+                member.rows = self.rows(member.target, slots)?;
+                end = end.min(member.ready_end(span, &self.scraping(member.target, now)));
+            }
+            let fitting = |(group, time)| self.piece_end(group, time);
+            let [rows, overflow, unread] = member.extents(end).map(fitting);
+            end = member.fitting_end(end, [rows?, overflow?, unread?]);
         }
         let mut groups = Vec::new();
         let mut taken = Vec::new();
         for member in members.iter().filter(|_| !request.is_probe) {
-            let pushed_end = self.read_rows(member, end, &mut groups)?;
-            let group = member.target.overflow();
-            let time = (self.state().unread.get_mut(&group)).and_then(|all| all.take(pushed_end));
-            let Some(time) = time.and_then(closed) else {
-                continue;
+            let rows = match member.unsent_slots(end) {
+                Some(slots) => Some(&groups.push_mut(self.stored(member.target, slots)?).slice),
+                None => None,
             };
-            taken.push((group, time));
-            groups.push(self.stored(group, time)?);
-            // Samples have arrived behind this read or an earlier one. The marks of later samples would hide them.
-            let is_hiding =
-                |unread: &Unread| unread.ranges.iter().any(|new| new.start < time.start());
-            let mut state = self.state();
-            if time.start() < member.next_pushed || state.unread.get(&group).is_none_or(is_hiding) {
-                for (group, time) in taken {
-                    state.unread.entry(group).or_default().add(half_open(time));
+            let group = member.target.overflow();
+            let take = |end| self.state().take_unread(group, end);
+            if let Some(time) = member.pushed_end(rows, end).and_then(take) {
+                taken.push((group, time));
+                groups.push(self.stored(group, time)?);
+                if !self.state().confirm(member, &taken) {
+                    groups.clear();
+                    end = Timestamp::MIN;
+                    break;
                 }
-                groups.clear();
-                end = Timestamp::MIN;
-                break;
             }
         }
         Ok(Step { end, groups })
     }
 
-    fn rows(&self, target: GroupKey, slots: Range<Timestamp>) -> Result<Vec<RowHeader>, TsdbError> {
-        let Some(slots) = closed(slots) else {
-            return Ok(Vec::new());
-        };
+    fn rows(&self, target: GroupKey, slots: TimeRange) -> Result<Vec<RowHeader>, TsdbError> {
         // The end of a target is stored under its time, which is before its slot.
         let times = TimeRange::between(slots.start() - MAX_END_DELAY, slots.end());
         let mut rows = self.host.storage.db.headers(target, times)?;
         rows.retain(|row| slots.contains(row.slot));
         Ok(rows)
-    }
-
-    /// Returns the unread timestamps of `member`. For a new `token` or after a repair, these are all that may be unsent.
-    fn unread(&self, member: &UnsentMember, token: u64) -> Vec<Range<Timestamp>> {
-        let group = GroupKey(member.group);
-        if !member.has_pushed && !self.state().unread.contains_key(&group) {
-            return Vec::new();
-        }
-        let now = self.host.node.now();
-        let version = self.host.storage.coverage().current(now).0;
-        let state = &mut *self.state();
-        let unread = state.unread.entry(group).or_default();
-        unread.position = Timestamp::from_millis(member.position_millis);
-        if unread.valid_for.replace((token, version)) != Some((token, version)) {
-            unread.ranges.clear();
-            let start = (unread.position - LOOKBACK).max(state.position.since);
-            unread.add(start..now + MAX_AHEAD);
-            let recorded = state.recorded.get(&group).copied();
-            for time in state.position.noted(group).chain(recorded) {
-                unread.add(half_open(time));
-            }
-        }
-        unread.ranges.clone()
-    }
-
-    /// Returns how far `member` can be read at once, up to `end`: to a row that has to wait, for about `span`, and as far as it fits into memory.
-    fn step_end(
-        &self,
-        member: &Member,
-        unread: &[Range<Timestamp>],
-        mut end: Timestamp,
-        span: Millis,
-    ) -> Result<Timestamp, TsdbError> {
-        let overflow = member.target.overflow();
-        if let Some(first) = member.rows.first() {
-            let least = first.slot.max(first.at) + Millis::new(1);
-            end = end.min(least + span);
-            for group in [member.target, overflow] {
-                end = end.min(self.piece_end(group, first.slot..end)?.max(least));
-            }
-            let waiting = member
-                .rows
-                .iter()
-                .find(|row| self.waits(member.target, row));
-            end = waiting.map_or(end, |row| row.slot.min(end));
-        }
-        if let Some(first) = unread.first() {
-            let piece_end = self.piece_end(overflow, first.start..first.end.min(end))?;
-            // Overflow that belongs to an unsent row is read with that row.
-            let slots = member.next_slot.unwrap_or(Timestamp::MAX)..piece_end + MAX_ROW_AGE;
-            let has_more = piece_end < end && (piece_end < first.end || unread.len() > 1);
-            if has_more && self.rows(member.target, slots)?.is_empty() {
-                end = piece_end;
-            }
-        }
-        Ok(end)
     }
 
     fn piece_end(&self, group: GroupKey, time: Range<Timestamp>) -> Result<Timestamp, TsdbError> {
@@ -143,50 +67,23 @@ impl Queue {
         Ok(time.end)
     }
 
-    /// Returns true if the overflow of `row` is still being written, or if another replica may yet reach the target and ship a better row.
-    fn waits(&self, target: GroupKey, row: &RowHeader) -> bool {
-        let node = &self.host.node;
-        let may_improve = row.stamp.outcome == Outcome::Failed
-            && row.stamp.node == node.id()
-            && self.host.targets.get(target).is_some_and(|state| {
-                node.now() < row.slot + state.target.settings.timeout
-                    && state.peers(&node.replicas(), node.id()).next().is_some()
-            });
-        let writes = self.host.overflow.find(|open| *open == (target, row.slot));
-        may_improve || !writes.is_empty()
-    }
-
-    /// Adds the rows of `member` before `end` to `groups`. Returns the end of the pushed samples that go with these rows.
-    ///
-    /// The overflow of a row is older than the explicit timestamps of that row, and newer than those of the row before.
-    fn read_rows(
-        &self,
-        member: &Member,
-        end: Timestamp,
-        groups: &mut Vec<Stored>,
-    ) -> Result<Timestamp, TsdbError> {
-        let Some(next) = member.next_slot else {
-            return Ok(end);
-        };
-        let Some(last) = member.rows.iter().rfind(|row| row.slot < end) else {
-            let has_overflow = self.state().unread.contains_key(&member.target.overflow());
-            let later = next..end + MAX_ROW_AGE;
-            let is_free = has_overflow && self.rows(member.target, later)?.is_empty();
-            return Ok(if is_free { end } else { Timestamp::MIN });
-        };
-        let stored =
-            groups.push_mut(self.stored(member.target, TimeRange::between(next, last.slot))?);
-        let newest = stored.slice.series.iter().flat_map(|one| &one.times).max();
-        Ok(newest.map_or(end, |at| *at + Millis::new(1)))
+    fn scraping(&self, target: GroupKey, now: Timestamp) -> Scraping {
+        let me = self.host.node.id();
+        let replicas = self.host.node.replicas();
+        let state = self.host.targets.get(target);
+        let shared = state.filter(|state| state.peers(&replicas, me).next().is_some());
+        let open = self.host.overflow.find(|(other, _)| *other == target);
+        Scraping {
+            me,
+            timed_out: shared.map_or(Timestamp::MAX, |one| now - one.target.settings.timeout),
+            writing: Vec::from_iter(open.iter().filter_map(|row| Some(row.upgrade()?.1))),
+        }
     }
 
     fn stored(&self, group: GroupKey, slots: TimeRange) -> Result<Stored, TsdbError> {
         let slice = self.host.storage.db.tail(group, slots)?;
         // The slice may have samples of a push that has not told the queue yet.
-        let open = self
-            .host
-            .pushes
-            .find(|all| all.binary_search(&group).is_ok());
+        let open = self.host.pushes.find(|all| all.contains(&group));
         while open.iter().any(|push| push.strong_count() > 0) {
             std::thread::sleep(Duration::from_micros(200));
         }

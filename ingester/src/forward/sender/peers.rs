@@ -1,7 +1,7 @@
 //! Calls of a queue to the other ingesters.
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use coverage::{Coverage, ShardSet};
+use coverage::ShardSet;
 use futures::future::join_all;
 use model::{NodeId, TimeRange, Timestamp};
 use proto::v1::{self, Role, forwarding_client::ForwardingClient};
@@ -12,7 +12,7 @@ use tonic::{Code, Request, Response, Status};
 use crate::{
     error::status,
     forward::{
-        decide::{Record, Step, Stored},
+        decide::{Record, Report, Step, Stored, View},
         queue::{Queue, logged},
     },
     storage::metadata::from_message,
@@ -63,18 +63,12 @@ impl Peers<'_> {
         Some(report)
     }
 
-    /// Exchanges the positions and updates `origins`. Returns the coverage of each ingester that has answered, including this one.
-    pub(super) async fn reports(
-        &self,
-        origins: &mut BTreeMap<NodeId, v1::Origins>,
-        wants_metadata: bool,
-    ) -> BTreeMap<NodeId, Coverage> {
-        let others = self.others();
-        origins.retain(|node, _| others.contains(node));
+    /// Exchanges the positions. Returns the report of each ingester that has answered, including this one.
+    pub(super) async fn reports(&self, view: &View, with_types: bool) -> BTreeMap<NodeId, Report> {
         let request = |node| v1::OriginsRequest {
             name: self.0.name.clone(),
-            known_digest: origins.get(&node).map_or(0, |known| known.digest),
-            wants_metadata,
+            known_digest: view.origins.get(&node).map_or(0, |known| known.digest),
+            wants_metadata: with_types,
         };
         let ask = |node: NodeId| async move {
             // The origins come last, so that they include those of all rows up to the watermark.
@@ -82,48 +76,27 @@ impl Peers<'_> {
             let call = self.call((node, TIMEOUT), request(node), async |mut c, r| {
                 c.get_origins(r).await
             });
-            Some((node, report, call.await))
-        };
-        let mut answers = join_all(others.into_iter().map(ask)).await;
-        let me = self.0.host.node.id();
-        let own = request(me);
-        let own = move |queue: &Queue| Some((me, queue.report(), Ok(queue.origins(&own)?)));
-        answers.push(self.0.offload(own).await);
-        let mut reports = BTreeMap::new();
-        for (node, report, new) in answers.into_iter().flatten() {
-            match new {
-                Ok(new) if origins.get(&node).map(|old| old.digest) == Some(new.digest) => {}
-                Ok(new) => drop(origins.insert(node, new)),
-                Err(error) if error.code() == Code::Unimplemented => drop(origins.remove(&node)),
-                Err(_) => continue,
+            match call.await {
+                Err(error) if error.code() != Code::Unimplemented => None,
+                origins => Some((node, (report, origins.ok()))),
             }
-            reports.insert(node, report);
-        }
-        // If all have lost the discoverers at the same state, no writer skips any of them.
-        let state_of = |node| {
-            reports
-                .get(&node)
-                .and_then(|one| one.unconfirmed.as_ref().and(Some(one.version)))
         };
-        let replicas = self.0.host.node.replicas();
-        let mut all = replicas.healthy_members().chain(reports.keys().copied());
-        let is_frozen = state_of(me).is_some() && all.all(|node| state_of(node) == state_of(me));
-        let coverage = |(node, one): (&NodeId, &v1::ExchangeResponse)| {
-            let unconfirmed = one.unconfirmed.as_ref().filter(|_| is_frozen);
-            let message = unconfirmed.or(one.coverage.as_ref())?;
-            Some((*node, message.clone().try_into().ok()?))
-        };
-        reports.iter().filter_map(coverage).collect()
+        let answers = join_all(self.others().into_iter().map(ask)).await;
+        let own = request(view.me);
+        let own = move |queue: &Queue| Some((queue.report(), Some(queue.origins(&own)?)));
+        let own = self.0.offload(own).await.map(|report| (view.me, report));
+        answers.into_iter().flatten().chain(own).collect()
     }
 
-    /// Lets go of the shards that are not in `turn`, and returns the others. An empty page tells `nodes` not to wait for their next rounds.
-    pub(super) async fn keep(&self, turn: &ShardSet, nodes: Vec<NodeId>) -> ShardSet {
-        let before = self.0.state().held.clone();
-        let held = before.intersection(turn);
-        self.0.state().held = held.clone();
-        self.0.state().requested = ShardSet::EMPTY;
-        if held != before {
-            join_all(nodes.into_iter().map(|node| self.put_page(node, None))).await;
+    fn answering(&self, view: &View) -> impl Iterator<Item = NodeId> {
+        (self.others().into_iter()).filter(|node| !view.silent.contains_key(node))
+    }
+
+    /// Returns the shards of `turn` that it holds. If it lets go of others, an empty page tells the other ingesters not to wait for their next rounds.
+    pub(super) async fn keep(&self, turn: &ShardSet, view: &View) -> ShardSet {
+        let (held, has_let_go) = self.0.state().holding.keep(turn);
+        if has_let_go {
+            join_all(self.answering(view).map(|node| self.put_page(node, None))).await;
         }
         held
     }
@@ -137,19 +110,12 @@ impl Peers<'_> {
         call.await.ok().map(drop)
     }
 
-    /// Holds those of `shards` that none of `nodes` holds. Of two ingesters that try this at once, at most one succeeds.
-    pub(super) async fn take_over(&self, shards: &ShardSet, nodes: Vec<NodeId>) -> bool {
-        self.0.state().requested = shards.clone();
-        let mut free = shards.clone();
-        let ask = |node| self.get_pages(node, shards, None);
-        for held in join_all(nodes.into_iter().map(ask)).await {
-            free = free.difference(&held.unwrap_or(ShardSet::ALL));
-        }
-        let mut state = self.0.state();
-        state.requested = ShardSet::EMPTY;
-        state.held = state.held.union(&free);
-        state.once_held = state.once_held.union(&free);
-        !free.is_empty()
+    /// Asks the others for `shards` and their marks. Returns true if it has got any.
+    pub(super) async fn take_over(&self, shards: &ShardSet, view: &View) -> bool {
+        self.0.state().holding.requested = shards.clone();
+        let ask = |node| async move { self.get_pages(node, shards, None).await.ok() };
+        let claims = join_all(self.answering(view).map(ask)).await;
+        self.0.state().holding.take(claims.into_iter())
     }
 
     /// Copies the notes and records that `node` has of `shards`, and returns the shards that it holds.
@@ -196,12 +162,11 @@ impl Peers<'_> {
 
     /// Gives what the queue has sent to the other ingesters, and saves it. Its sender has ended.
     pub(crate) async fn hand_over(&self) {
-        self.0.state().held = ShardSet::EMPTY;
+        self.0.state().holding.keep(&ShardSet::EMPTY);
         let host = &self.0.host.node;
         // It may also have got marks from another replica that has stopped.
         let stored = host.replicas().shards_of(host.id()).collect();
-        let shards = self.0.state().once_held.union(&stored);
-        let shards = &shards;
+        let shards = &self.0.state().holding.once_held.union(&stored);
         let give = |node: NodeId| async move {
             self.exchange(node).await?;
             let mut start = v1::PageStart::default();

@@ -1,13 +1,11 @@
 use std::ops::Range;
 
 use coverage::{Coverage, Lifetime};
+use model::Shard;
 use proto::v1;
 
 use super::*;
-
-fn at(seconds: i64) -> Timestamp {
-    Timestamp::from_millis(seconds * 1000)
-}
+use crate::forward::decide::at;
 
 fn all(time: Range<i64>) -> ShardTimes {
     ShardTimes::of(ShardSet::ALL, at(time.start)..at(time.end))
@@ -52,34 +50,36 @@ impl Pair {
         let view = View {
             me: NodeId(me),
             wanted: at(0)..at(80),
-            sent: &self.sent,
-            answers: &nodes
+            answers: nodes
                 .into_iter()
                 .zip(self.rows.iter().map(coverage))
                 .collect(),
-            origins: &current
+            origins: current
                 .iter()
                 .map(|node| (*node, origins.clone()))
                 .collect(),
-            ranks: &[
+            ranks: [
                 ((0, nodes[1]), (0..4).map(Shard).collect()),
                 ((1, nodes[0]), ShardSet::ALL),
             ]
             .into(),
-            lifetimes: &nodes.map(|node| Lifetime {
-                node,
-                joined: at(0),
-                ended: None,
-                is_lost: false,
-            }),
+            lifetimes: nodes
+                .map(|node| Lifetime {
+                    node,
+                    joined: at(0),
+                    ended: None,
+                    is_lost: false,
+                })
+                .into(),
             skips_silent: self.skips_silent,
+            ..View::default()
         };
         let text = |window: &Window| {
             let time = window.start.as_millis() / 1000..window.end.as_millis() / 1000;
             let sources = Vec::from_iter(window.sources.iter().map(|node| node.0));
             format!("{} shards {time:?} from {sources:?}", window.shards.len())
         };
-        Plan::new(&view, Millis::from_seconds(5))
+        Plan::new(&view, &self.sent, Millis::from_seconds(5))
             .windows
             .iter()
             .map(text)

@@ -1,0 +1,233 @@
+//! One round after the other: listings and reads out, answers in, and at the end the new position and the pause.
+use std::{
+    collections::BTreeMap,
+    time::{Duration, Instant},
+};
+
+use coverage::{ShardSet, ShardTimes};
+use model::{GroupKey, NodeId, Shard, Timestamp};
+use proto::v1::{GroupsRequest, GroupsResponse, UnsentRequest};
+
+use super::{Cursor, Excerpt, Listed, Plan, State, Step, Window};
+
+/// How soon a round follows one that has waited for another ingester.
+pub(crate) const RETRY: Duration = Duration::from_secs(1);
+
+/// What a round leaves to the next one. A takeover or an edit resets it.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Pace {
+    /// Stays the same as long as all that sources have read for it was sent.
+    token: Option<u64>,
+    /// Whether a round has ended, so that the next one repeats nothing.
+    pub(crate) is_settled: bool,
+    /// When the last round began, if it has reached the present.
+    current_since: Option<Instant>,
+    /// The sum of the durations of its requests, if it had any.
+    busy: Option<Duration>,
+}
+
+#[derive(Default)]
+pub(crate) struct Round {
+    plan: Plan,
+    last: Pace,
+    token: u64,
+    /// Whether another ingester still holds shards of the turn.
+    is_partial: bool,
+    listed: Listed,
+    cursor: Option<Cursor>,
+    has_dropped_answers: bool,
+    /// The shards with unsent samples, by the time of these.
+    unfinished: BTreeMap<Timestamp, Vec<Shard>>,
+    /// See [`Cursor::n_duplicates`].
+    pub(crate) n_duplicates: u64,
+}
+
+impl Round {
+    /// Also returns the windows of the `held` shards, whose groups the sources must list. `fresh` is a token that no sender has used.
+    pub(crate) fn new(
+        mut plan: Plan,
+        held: &ShardSet,
+        last: Pace,
+        fresh: u64,
+    ) -> (Self, Vec<Window>) {
+        let mut windows = std::mem::take(&mut plan.windows);
+        windows.retain_mut(|window| {
+            window.shards = window.shards.intersection(held);
+            !window.shards.is_empty()
+        });
+        let round = Self {
+            token: last.token.unwrap_or(fresh),
+            is_partial: *held != plan.turn,
+            plan,
+            last,
+            ..Self::default()
+        };
+        (round, windows)
+    }
+
+    /// Returns enough lanes for the requests of the last round to take half a period, and all of them for a backlog.
+    ///
+    /// A round that may repeat samples has all of them, too. The lanes of the last sender have come differently far, and a receiver refuses
+    /// a whole row if it has newer samples of one series.
+    pub(crate) fn n_lanes(&self, min: u64, max: u64, now: Instant) -> usize {
+        let period = self.plan.period.to_std();
+        let is_punctual =
+            (self.last.current_since).is_some_and(|at| now - at < 2 * (period + RETRY));
+        let needed = match self.last.busy {
+            _ if self.plan.is_behind || !self.last.is_settled => max,
+            Some(busy) if is_punctual => (2.0 * busy.div_duration_f64(period)).ceil() as u64,
+            Some(_) => max,
+            None => min,
+        };
+        needed.max(min).clamp(1, max) as usize
+    }
+
+    /// Returns the question to the sources of `window`. After a round without requests, the window also passes all time without rows.
+    pub(crate) fn listing(&self, window: &Window, queue: &str) -> GroupsRequest {
+        let skips = self.last.busy.is_none() && window.end < window.complete;
+        GroupsRequest {
+            name: queue.to_owned(),
+            shards: window.shards.encode(),
+            start_millis: window.start.as_millis(),
+            end_millis: window.end.as_millis(),
+            max_idle_end_millis: if skips { window.complete } else { window.start }.as_millis(),
+        }
+    }
+
+    /// Takes the answers of all sources of `window`, in their order.
+    pub(crate) fn add_window(&mut self, mut window: Window, answers: Vec<GroupsResponse>) {
+        let idle_end = answers.iter().map(|one| one.idle_end_millis).min();
+        window.end = (window.end).max(idle_end.map_or(window.end, Timestamp::from_millis));
+        for (node, answer) in window.sources.iter().zip(answers) {
+            for group in answer.groups.into_iter().map(GroupKey) {
+                self.listed.entry(group).or_default().insert(*node);
+            }
+        }
+        self.plan.windows.push(window);
+    }
+
+    /// Returns the reads of the next step, which are none at the end of a group or bundle, or `None` at the end of the round.
+    pub(crate) fn reads(&mut self, state: &State) -> Option<BTreeMap<NodeId, UnsentRequest>> {
+        let next = || Cursor::next(&mut self.plan, &mut self.listed, state);
+        let cursor = self.cursor.take().or_else(next)?;
+        let reads = cursor.reads(self.token);
+        if reads.is_empty() {
+            self.has_dropped_answers |= cursor.has_dropped_answers;
+            self.n_duplicates += cursor.n_duplicates;
+            let (since, shards) = cursor.finish(self.plan.period);
+            self.unfinished.entry(since).or_default().extend(shards);
+        } else {
+            self.cursor = Some(cursor);
+        }
+        Some(reads)
+    }
+
+    /// See [`Cursor::advance`].
+    pub(crate) fn advance(&mut self, steps: Option<Vec<Step>>) -> Vec<Excerpt> {
+        (self.cursor.as_mut()).map_or_else(Vec::new, |cursor| cursor.advance(steps))
+    }
+
+    /// Returns what the next round starts from, if this one `began` then, and its requests were `busy` that long.
+    pub(crate) fn pace(&self, began: Instant, busy: Option<Duration>) -> Pace {
+        Pace {
+            token: (!self.has_dropped_answers).then_some(self.token),
+            is_settled: true,
+            current_since: (!self.plan.is_behind).then_some(began),
+            busy,
+        }
+    }
+
+    /// Returns what the position gains once the receiver has answered everything, and how long after this round's start the next one begins.
+    pub(crate) fn finish(self, now: Timestamp) -> (ShardTimes, Duration) {
+        let mut sent = ShardTimes::new();
+        for window in &self.plan.windows {
+            let mut end = window.end.min(window.complete);
+            if !window.is_cut {
+                end = end.floor(self.plan.period);
+            }
+            // If the clock was set back during the round, the later time will have other rows.
+            sent.insert(&window.shards, window.start..end.min(now));
+        }
+        for (since, shards) in self.unfinished {
+            sent.remove(&shards.into_iter().collect(), since..Timestamp::MAX);
+        }
+        let pause = match (self.plan.is_behind, self.is_partial) {
+            (true, _) if !sent.is_empty() => Duration::ZERO,
+            (false, false) => self.plan.period.to_std(),
+            _ => RETRY,
+        };
+        (sent, pause)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use model::Millis;
+
+    use super::*;
+    use crate::forward::decide::at;
+
+    /// Returns a round of 5 s that has listed one target, in a window that is complete up to 17.
+    fn round(last: Pace, fresh: u64) -> Round {
+        let window = Window {
+            shards: ShardSet::ALL,
+            sources: vec![NodeId(1)],
+            start: at(0),
+            end: at(19),
+            complete: at(17),
+            is_cut: false,
+        };
+        let plan = Plan {
+            turn: ShardSet::ALL,
+            windows: vec![window],
+            period: Millis::from_seconds(5),
+            ..Plan::default()
+        };
+        let (mut round, mut windows) = Round::new(plan, &ShardSet::ALL, last, fresh);
+        let answer = GroupsResponse {
+            groups: vec![1],
+            idle_end_millis: 0,
+        };
+        round.add_window(windows.remove(0), vec![answer]);
+        round
+    }
+
+    #[test]
+    fn a_failed_read_holds_back_only_its_shard_and_ends_the_token() {
+        for (has_failed, n_shards, next_token) in [(false, 65_536, 1), (true, 65_535, 2)] {
+            let state = State::default();
+            let mut first = round(Pace::default(), 1);
+            assert_eq!(first.reads(&state).unwrap().len(), 1);
+            let step = Step {
+                end: at(19),
+                groups: Vec::new(),
+            };
+            first.advance((!has_failed).then_some(vec![step]));
+            assert!(first.reads(&state).unwrap().is_empty());
+            assert_eq!(first.reads(&state), None);
+            assert_eq!(round(first.pace(Instant::now(), None), 2).token, next_token);
+            let (sent, pause) = first.finish(at(20));
+            let pieces = Vec::from_iter(sent.pieces().map(|(time, shards)| (time, shards.len())));
+            assert_eq!(
+                (pieces, pause.as_secs()),
+                (vec![(at(0)..at(15), n_shards)], 5)
+            );
+        }
+    }
+
+    #[test]
+    fn lanes_follow_the_last_round_unless_it_is_unknown_or_long_ago() {
+        let began = Instant::now();
+        let first = round(Pace::default(), 1);
+        assert_eq!(first.n_lanes(2, 50, began), 50);
+        let n_lanes = |busy: Option<u64>, later| {
+            let pace = first.pace(began, busy.map(Duration::from_secs));
+            round(pace, 1).n_lanes(2, 50, began + Duration::from_secs(later))
+        };
+        assert_eq!(
+            [None, Some(1), Some(9), Some(999)].map(|busy| n_lanes(busy, 5)),
+            [2, 2, 4, 50]
+        );
+        assert_eq!(n_lanes(Some(1), 12), 50);
+    }
+}

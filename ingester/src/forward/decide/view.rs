@@ -1,0 +1,132 @@
+//! What an ingester knows of the others before a round, from their reports.
+use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Instant};
+
+use coverage::{Coverage, Lifetime, ShardSet};
+use hashring::Replicas;
+use model::{Millis, NodeId, Shard, Timestamp};
+use proto::v1;
+
+/// How long the shards of a member that has a lease but does not answer stay with it, since it may still be sending.
+const TAKEOVER_DELAY: Millis = Millis::from_seconds(15);
+/// How long a shard waits for an unreachable ingester that may have the only copy of its next rows. Newer rows are then sent first.
+const MAX_WAIT: Millis = Millis::from_seconds(120);
+
+/// The answers of an ingester. Earlier releases have no origins.
+pub(crate) type Report = (v1::ExchangeResponse, Option<v1::Origins>);
+
+#[derive(Default)]
+pub(crate) struct View {
+    pub(crate) me: NodeId,
+    /// The times that the receiver should get, up to the present.
+    pub(crate) wanted: Range<Timestamp>,
+    pub(crate) lifetimes: Vec<Lifetime>,
+    /// The coverage of each ingester that has answered, including `me`.
+    pub(super) answers: BTreeMap<NodeId, Coverage>,
+    /// Ingesters of earlier releases have no entry. Their groups are in no bundle, and others cannot read from them.
+    pub(crate) origins: BTreeMap<NodeId, v1::Origins>,
+    pub(super) replicas: Arc<Replicas>,
+    /// The shards of which each ingester is the first replica, then the second, and so on.
+    pub(super) ranks: BTreeMap<(usize, NodeId), ShardSet>,
+    /// Since when each member has not answered.
+    pub(crate) silent: BTreeMap<NodeId, Instant>,
+    /// Whether later rows go ahead of those that only silent ingesters may have.
+    pub(super) skips_silent: bool,
+    pub(crate) allows_takeover: bool,
+}
+
+impl View {
+    /// Takes the `reports` of this ingester and of those `others` that have answered.
+    pub(crate) fn update(
+        &mut self,
+        reports: BTreeMap<NodeId, Report>,
+        others: &[NodeId],
+        replicas: &Arc<Replicas>,
+        now: Instant,
+    ) {
+        // If all have lost the discoverers at the same state, no writer skips any of them.
+        let state_of = |node| {
+            let (report, _) = reports.get(&node)?;
+            report.unconfirmed.as_ref().and(Some(report.version))
+        };
+        let mut all = replicas.healthy_members().chain(reports.keys().copied());
+        let is_frozen =
+            state_of(self.me).is_some_and(|own| all.all(|one| state_of(one) == Some(own)));
+        (self.origins).retain(|node, _| others.contains(node) || reports.contains_key(node));
+        self.answers.clear();
+        for (node, (report, origins)) in reports {
+            let known = self.origins.remove(&node);
+            if let Some(new) = origins {
+                let known = known.filter(|known| known.digest == new.digest);
+                self.origins.insert(node, known.unwrap_or(new));
+            }
+            let message = report.unconfirmed.filter(|_| is_frozen).or(report.coverage);
+            if let Some(Ok(coverage)) = message.map(Coverage::try_from) {
+                self.answers.insert(node, coverage);
+            }
+        }
+        let silent = others.iter().filter(|one| !self.answers.contains_key(one));
+        let since = |one: &NodeId| (*one, *self.silent.get(one).unwrap_or(&now));
+        self.silent = silent.map(since).collect();
+        self.skips_silent = self.silent.values().any(|at| now - *at > MAX_WAIT.to_std());
+        let mut leased = (replicas.healthy_members()).filter_map(|one| self.silent.get(&one));
+        self.allows_takeover = leased.all(|at| now - *at >= TAKEOVER_DELAY.to_std());
+        if !Arc::ptr_eq(&self.replicas, replicas) {
+            self.replicas = Arc::clone(replicas);
+            self.ranks = ranks(replicas);
+        }
+    }
+}
+
+fn ranks(replicas: &Replicas) -> BTreeMap<(usize, NodeId), ShardSet> {
+    let mut shards = BTreeMap::<_, Vec<Shard>>::new();
+    for shard in Shard::all().filter(|_| !replicas.map().members().is_empty()) {
+        for place in replicas.healthy(shard).enumerate() {
+            shards.entry(place).or_default().push(shard);
+        }
+    }
+    let set = |(place, shards)| (place, ShardSet::from_iter(shards));
+    shards.into_iter().map(set).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::{num::NonZeroU16, time::Duration};
+
+    use hashring::{Health, Member};
+
+    use super::*;
+
+    #[test]
+    fn a_silent_member_keeps_its_shards_for_a_while_and_its_rows_are_awaited_for_longer() {
+        let start = Instant::now();
+        let mut view = View::default();
+        let mut after = |seconds, health, answers: bool| {
+            let node = NodeId(1);
+            let member = Member {
+                node,
+                weight: NonZeroU16::MIN,
+                zone: String::new(),
+                health,
+            };
+            let replicas = Arc::new(Replicas::new(Arc::default(), vec![member]));
+            let report = v1::ExchangeResponse {
+                coverage: Some((&Coverage::default()).into()),
+                ..Default::default()
+            };
+            let reports = BTreeMap::from_iter(answers.then_some((node, (report, None))));
+            view.update(
+                reports,
+                &[node],
+                &replicas,
+                start + Duration::from_secs(seconds),
+            );
+            (view.allows_takeover, view.skips_silent)
+        };
+        assert_eq!(after(0, Health::Active, false), (false, false));
+        assert_eq!(after(15, Health::Active, false), (true, false));
+        assert_eq!(after(121, Health::Active, false), (true, true));
+        assert_eq!(after(122, Health::Active, true), (true, false));
+        assert_eq!(after(123, Health::Active, false), (false, false));
+        assert_eq!(after(124, Health::Unhealthy, false), (true, false));
+    }
+}
