@@ -211,7 +211,7 @@ OF_SENDING = {
     "5-no-ends": ("sending", instead(f"{DECIDE}/scraped.rs", "next.at <= header.at", "true")),
 }
 OF_EXEMPLARS = {
-    "exemplars-stay": ("shrinking", instead("ingester/src/replication/exemplars.rs", "!page.is_empty()", "false")),
+    "exemplars-stay": ("shrinking", instead("ingester/src/replication/exemplars.rs", "page.last()", "None")),
 }
 MUTATIONS = OF_PROTOCOL | OF_RULER | OF_ARCHIVE | OF_NETWORK | OF_SENDING | OF_EXEMPLARS
 

@@ -410,7 +410,7 @@ impl Storage {
     /// Stores exemplars if exemplar storage is enabled, and returns those that were not rejected. Failures are only counted: samples matter more.
     pub(crate) fn store_exemplars(
         &self,
-        new: impl IntoIterator<Item = (Labels, Exemplar)>,
+        mut new: Vec<(Labels, Exemplar)>,
     ) -> Vec<(Labels, Exemplar)> {
         let mut stored = Vec::new();
         let Some(exemplars) = &self.exemplars else {
@@ -418,6 +418,7 @@ impl Storage {
         };
         let metrics = &self.metrics;
         let keep = |series: &Labels, one: &Exemplar| stored.push((series.clone(), one.clone()));
+        Exemplars::sort(&mut new);
         match exemplars.add_observed(self.components.clock.now(), new, keep) {
             Ok(added) => {
                 metrics.exemplars.inc_by(added.n_stored);

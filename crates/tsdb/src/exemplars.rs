@@ -5,15 +5,16 @@
 //! ```
 //!
 //! Numbers follow the time of arrival. An exemplar beyond the limit evicts the oldest one, whatever its series. As in Prometheus,
-//! an exemplar is rejected if it is older than the newest of its series or equal to it.
+//! an exemplar is rejected if it is a duplicate, or older than the newest of its series by the out-of-order window or more.
 //!
 //! Source: `CircularExemplarStorage` in Prometheus, `tsdb/exemplar.go`.
 use std::{
+    cmp::Ordering,
     collections::{BTreeMap, HashMap, HashSet},
     sync::Arc,
 };
 
-use model::{DynSort as _, Exemplar, Labels, Matcher, TimeRange, Timestamp};
+use model::{DynSort as _, Exemplar, Labels, Matcher, Millis, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use store::{Batch, KeyRange, Store};
 use xxhash_rust::xxh3::xxh3_64;
@@ -46,6 +47,7 @@ pub struct Exemplars {
 #[derive(Debug, Default)]
 struct Ring {
     max: usize,
+    window: Millis,
     /// By number: the series, the exemplar, and the hash of their encoding.
     entries: BTreeMap<u64, (Labels, Exemplar, u64)>,
     hashes: HashSet<u64>,
@@ -64,9 +66,9 @@ struct Newest {
 pub struct ExemplarOutcome {
     /// Stored exemplars.
     pub n_stored: u64,
-    /// Exemplars that equal the newest of their series.
+    /// Exemplars that are stored already.
     pub n_duplicates: u64,
-    /// Exemplars that are older than the newest of their series.
+    /// Exemplars that are too much older than the newest of their series.
     pub n_out_of_order: u64,
     /// Exemplars whose labels are too long.
     pub n_too_long: u64,
@@ -85,7 +87,7 @@ impl Exemplars {
             let (key, value) = entry?;
             if let (Ok(number), Ok((series, exemplar))) = (key[..].try_into(), decode(&value)) {
                 let number = u64::from_be_bytes(number);
-                ring.insert(number, series, &exemplar, &value).exemplar = exemplar.clone();
+                ring.insert(number, series, &exemplar, &value);
             } else {
                 batch.delete(FAMILY, key);
             }
@@ -107,6 +109,18 @@ impl Exemplars {
         let mut batch = Batch::new();
         ring.shrink(&mut batch);
         Ok(self.write(batch)?)
+    }
+
+    /// Sets how much older than the newest of its series an exemplar may be.
+    pub fn set_out_of_order_window(&self, window: Millis) {
+        self.ring.lock().window = window;
+    }
+
+    /// Sorts neighbors of the same series, so that [`Self::add`] rejects none because of another. Native histograms list theirs in any order.
+    pub fn sort(all: &mut [(Labels, Exemplar)]) {
+        for of_series in all.chunk_by_mut(|a, b| a.0 == b.0) {
+            of_series.dyn_sort_by(|a, b| order(&a.1, &b.1));
+        }
     }
 
     /// Stores exemplars, each with the labels of its series. They are durable after the next sync of the store.
@@ -141,47 +155,49 @@ impl Exemplars {
                 outcome.n_too_long += 1;
                 continue;
             }
-            match ring.newest.get(&series).map(|newest| &newest.exemplar) {
-                Some(newest) if *newest == exemplar => outcome.n_duplicates += 1,
-                // An exemplar from a clock that was ahead must not block its series.
-                Some(newest)
-                    if is_before(&exemplar, newest)
-                        && (exemplar.at.is_ahead_of(now) || !newest.at.is_ahead_of(now)) =>
-                {
-                    outcome.n_out_of_order += 1
+            let value = encode(&series, &exemplar);
+            let newest = ring.newest.get(&series).map(|newest| &newest.exemplar);
+            // An exemplar from a clock that was ahead must not block its series.
+            let later = newest
+                .filter(|newest| exemplar.at.is_ahead_of(now) || !newest.at.is_ahead_of(now))
+                .filter(|newest| order(&exemplar, newest).is_lt())
+                .map(|newest| newest.at);
+            if newest == Some(&exemplar) || ring.hashes.contains(&xxh3_64(&value)) {
+                outcome.n_duplicates += 1;
+            } else if later.is_some_and(|at| exemplar.at <= at - ring.window) {
+                outcome.n_out_of_order += 1;
+            } else {
+                let next = ring.entries.last_key_value().map_or(0, |last| last.0 + 1);
+                let number = next.max(first_number(now));
+                on_stored(&series, &exemplar);
+                let newest = ring.insert(number, series, &exemplar, &value);
+                if later.is_none() {
+                    newest.exemplar = exemplar;
                 }
-                _ => {
-                    let next = ring.entries.last_key_value().map_or(0, |last| last.0 + 1);
-                    let number = next.max(first_number(now));
-                    let value = encode(&series, &exemplar);
-                    on_stored(&series, &exemplar);
-                    ring.insert(number, series, &exemplar, &value).exemplar = exemplar.clone();
-                    batch.put(FAMILY, number.to_be_bytes(), value);
-                    outcome.n_stored += 1;
-                    ring.shrink(&mut batch);
-                }
+                batch.put(FAMILY, number.to_be_bytes(), value);
+                outcome.n_stored += 1;
+                ring.shrink(&mut batch);
             }
         }
         self.write(batch)?;
         Ok(outcome)
     }
 
-    /// Stores exemplars of another ingester, unless they are here. Each counts as having arrived at its own time, so it evicts no newer one.
+    /// Stores a [page](Self::page) of another ingester, except what is here. Each exemplar keeps its age, so it evicts none that came later.
     ///
     /// # Errors
     /// An error of the store. The call can be repeated.
     pub fn adopt(
         &self,
-        now: Timestamp,
-        exemplars: impl IntoIterator<Item = (Labels, Exemplar)>,
+        page: impl IntoIterator<Item = (u64, (Labels, Exemplar))>,
     ) -> Result<(), TsdbError> {
         let mut ring = self.ring.lock();
         let mut batch = Batch::new();
         let mut added = Vec::new();
-        for (series, exemplar) in exemplars {
+        for (number, (series, exemplar)) in page {
             let value = encode(&series, &exemplar);
             if !ring.hashes.contains(&xxh3_64(&value)) {
-                let number = *added.push_mut(ring.free_number(exemplar.at.min(now)));
+                let number = *added.push_mut(ring.free_number(number));
                 ring.insert(number, series, &exemplar, &value);
                 batch.put(FAMILY, number.to_be_bytes(), value);
             }
@@ -192,15 +208,11 @@ impl Exemplars {
         Ok(self.write(batch).inspect_err(forget)?)
     }
 
-    /// Returns up to `n` exemplars from the place `first` on, which begins at 0, and the place after them.
-    pub fn page(&self, first: u64, n: usize) -> (Vec<(Labels, Exemplar)>, u64) {
-        let mut page = Vec::new();
-        let mut next = first;
-        for (number, (series, exemplar, _)) in self.ring.lock().entries.range(first..).take(n) {
-            page.push((series.clone(), exemplar.clone()));
-            next = number + 1;
-        }
-        (page, next)
+    /// Returns up to `n` exemplars with their numbers, from the number `first` on.
+    pub fn page(&self, first: u64, n: usize) -> Vec<(u64, (Labels, Exemplar))> {
+        let ring = self.ring.lock();
+        let page = ring.entries.range(first..).take(n);
+        Vec::from_iter(page.map(|(number, one)| (*number, (one.0.clone(), one.1.clone()))))
     }
 
     /// Returns the exemplars in `range` of the series that match all matchers of one of `selectors`: by series, oldest
@@ -254,7 +266,7 @@ impl Exemplars {
 }
 
 impl Ring {
-    /// Adds an exemplar with its `encoded` form. Returns the entry of its series, whose newest exemplar it does not replace.
+    /// Adds an exemplar with its `encoded` form. Returns the entry of its series.
     fn insert(
         &mut self,
         number: u64,
@@ -271,6 +283,9 @@ impl Ring {
             n_exemplars: 0,
         });
         newest.n_exemplars += 1;
+        if order(exemplar, &newest.exemplar).is_gt() {
+            newest.exemplar = exemplar.clone();
+        }
         newest
     }
 
@@ -286,15 +301,12 @@ impl Ring {
         }
     }
 
-    /// Returns an unused number after those of the time `at`.
-    fn free_number(&self, at: Timestamp) -> u64 {
-        let mut number = first_number(at);
-        while let Some((last, _)) = self
-            .entries
-            .range(number..(number + 1).next_multiple_of(NUMBERS_PER_MILLI))
-            .next_back()
-        {
-            number = last + 1;
+    /// Returns `number` if it is unused, or else one after all those of its millisecond.
+    fn free_number(&self, mut number: u64) -> u64 {
+        while self.entries.contains_key(&number) {
+            let end = (number + 1).next_multiple_of(NUMBERS_PER_MILLI);
+            let last = self.entries.range(..end).next_back();
+            number = last.map_or(end, |(last, _)| last + 1);
         }
         number
     }
@@ -317,13 +329,10 @@ fn first_number(at: Timestamp) -> u64 {
         .saturating_mul(NUMBERS_PER_MILLI as i64) as u64
 }
 
-/// Returns true if `exemplar` comes before `newest`, ordered by time, value and labels.
-fn is_before(exemplar: &Exemplar, newest: &Exemplar) -> bool {
-    let by_value = exemplar.value.total_cmp(&newest.value);
-    let order = exemplar.at.cmp(&newest.at).then(by_value);
-    order
-        .then_with(|| exemplar.labels.cmp(&newest.labels))
-        .is_lt()
+/// Orders exemplars by time, value and labels.
+fn order(a: &Exemplar, b: &Exemplar) -> Ordering {
+    let by_number = a.at.cmp(&b.at).then(a.value.total_cmp(&b.value));
+    by_number.then_with(|| a.labels.cmp(&b.labels))
 }
 
 /// Returns the number of characters in all names and values.
@@ -499,7 +508,9 @@ mod tests {
         let other = Exemplars::open(Arc::new(MemoryStore::default()), 10).unwrap();
         let add = |to: &Exemplars, name, at| {
             let new = [(series(name), exemplar("x", at, 1.0))];
-            to.add(Timestamp::from_millis(at), new).unwrap().n_stored
+            to.add(Timestamp::from_millis(at + 60_000), new)
+                .unwrap()
+                .n_stored
         };
         for at in [10, 30, 50] {
             add(&own, "a", at);
@@ -507,17 +518,34 @@ mod tests {
         for (name, at) in [("b", 5), ("a", 20), ("a", 30), ("b", 30), ("c", 30)] {
             add(&other, name, at);
         }
-        let (first, next) = other.page(0, 3);
-        let (second, end) = other.page(next, 3);
-        assert_eq!((second.len(), other.page(end, 3).0.len()), (2, 0));
+        let first = other.page(0, 3);
+        let second = other.page(first[2].0 + 1, 3);
+        assert_eq!(second.len(), 2);
         for page in [first.clone(), second, first] {
-            own.adopt(Timestamp::from_millis(60), page).unwrap();
+            own.adopt(page).unwrap();
         }
         let reopened = Exemplars::open(store, 10).unwrap();
         for one in [&own, &reopened] {
             assert_eq!(text(one), "a: x@20 x@30 x@50\nb: x@30\nc: x@30\n");
             assert_eq!(add(one, "a", 50), 0);
         }
+    }
+
+    #[test]
+    fn older_exemplars_are_stored_once_if_they_come_together_or_within_the_window() {
+        let exemplars = Exemplars::open(Arc::new(MemoryStore::default()), 10).unwrap();
+        let add = |times: [i64; 3]| {
+            let mut all = times.map(|at| (series("a"), exemplar("x", at, 1.0)));
+            Exemplars::sort(&mut all);
+            let outcome = exemplars.add(Timestamp::default(), all).unwrap();
+            (outcome.n_duplicates, outcome.n_out_of_order)
+        };
+        assert_eq!(add([90, 10, 80]), (0, 0));
+        assert_eq!(add([90, 10, 70]), (2, 1));
+        exemplars.set_out_of_order_window(Millis::new(30));
+        assert_eq!(add([80, 70, 61]), (1, 0));
+        assert_eq!(add([60, 70, 61]), (2, 1));
+        assert_eq!(text(&exemplars), "a: x@10 x@61 x@70 x@80 x@90\n");
     }
 
     #[test]

@@ -50,11 +50,11 @@ impl ExemplarHandover {
 
     async fn give_all(&mut self, replica: &Replica, cluster: &Cluster) -> Result<(), Status> {
         while let Some(exemplars) = &replica.storage.exemplars
-            && let (page, next) = exemplars.page(self.next, PAGE)
-            && !page.is_empty()
+            && let page = exemplars.page(self.next, PAGE)
+            && let Some((last, _)) = page.last()
         {
             let mut by_node = BTreeMap::<NodeId, Vec<usize>>::new();
-            for (index, (series, _)) in page.iter().enumerate() {
+            for (index, (_, (series, _))) in page.iter().enumerate() {
                 let nodes = cluster
                     .replicas
                     .healthy(GroupKey::for_pushed(series).shard());
@@ -65,15 +65,19 @@ impl ExemplarHandover {
             }
             let mut is_taken = vec![false; page.len()];
             for (node, indexes) in by_node {
-                let series = proto::exemplar_messages(indexes.iter().map(|index| &page[*index]));
-                match give(replica, cluster, node, series).await {
+                let own = indexes.iter().map(|index| &page[*index]);
+                let request = v1::AdoptExemplarsRequest {
+                    numbers: own.clone().map(|(number, _)| *number).collect(),
+                    series: proto::exemplar_messages(own.map(|(_, exemplar)| exemplar)),
+                };
+                match give(replica, cluster, node, request).await {
                     Ok(()) => indexes.into_iter().for_each(|index| is_taken[index] = true),
                     Err(error) if error.code() == Code::Unimplemented => {}
                     Err(error) => return Err(error),
                 }
             }
             self.n_dropped += is_taken.iter().filter(|is_taken| !**is_taken).count();
-            self.next = next;
+            self.next = last + 1;
         }
         Ok(())
     }
@@ -83,13 +87,13 @@ async fn give(
     replica: &Replica,
     cluster: &Cluster,
     to: NodeId,
-    series: Vec<v1::SeriesExemplars>,
+    request: v1::AdoptExemplarsRequest,
 ) -> Result<(), Status> {
     let member = cluster
         .member(to)
         .ok_or_else(|| Status::not_found("it is no member"))?;
     let mut client = ScrapesClient::new(replica.node.components.channels.to(&member.grpc)?);
-    let request = cluster::request_for(to, 0, v1::AdoptExemplarsRequest { series });
+    let request = cluster::request_for(to, 0, request);
     let answer = timeout(TIMEOUT, client.adopt_exemplars(request)).await;
     answer
         .map_err(|_| Status::deadline_exceeded("no answer in time"))?
@@ -99,7 +103,7 @@ async fn give(
 /// Stores the exemplars of another ingester durably. One that is leaving itself refuses, since it may have given its own away already.
 pub(crate) async fn adopt(
     replica: &Replica,
-    series: Vec<v1::SeriesExemplars>,
+    request: v1::AdoptExemplarsRequest,
 ) -> Result<(), Status> {
     let node = &replica.node;
     let state = node
@@ -110,13 +114,13 @@ pub(crate) async fn adopt(
     if state.is_none_or(|state| state == MemberState::Leaving) {
         return Err(Status::unavailable("the other ingester is leaving, too"));
     }
-    let now = node.now();
     let storage = Arc::clone(&replica.storage);
     let store = move || {
         let Some(exemplars) = &storage.exemplars else {
             return Err(Status::unimplemented("this ingester stores no exemplars"));
         };
-        let stored = exemplars.adopt(now, series.iter().flat_map(proto::exemplars_of));
+        let all = request.series.iter().flat_map(proto::exemplars_of);
+        let stored = exemplars.adopt(request.numbers.iter().copied().zip(all));
         stored
             .and_then(|()| storage.db.sync())
             .map_err(|error| status(&error))

@@ -89,6 +89,9 @@ impl ConfigFollower {
             self.retention_flags,
             &config.storage,
         );
+        if let Some(exemplars) = &self.scraping.storage.exemplars {
+            exemplars.set_out_of_order_window(config.storage.out_of_order_time_window);
+        }
         let previous = Arc::clone(&self.jobs.borrow());
         self.jobs
             .send_replace(Arc::new(self.build_jobs(config, &previous)));

@@ -86,7 +86,7 @@ impl Scrapes for Service {
         request: Request<v1::AdoptExemplarsRequest>,
     ) -> Result<Response<v1::AdoptExemplarsResponse>, Status> {
         cluster::check_role(&request, Role::Ingester)?;
-        exemplars::adopt(&self.0.replica, request.into_inner().series).await?;
+        exemplars::adopt(&self.0.replica, request.into_inner()).await?;
         Ok(Response::new(v1::AdoptExemplarsResponse {}))
     }
 }
