@@ -63,7 +63,7 @@ async fn send_next(endpoint: &Arc<Endpoint>, view: &mut View, pace: &mut Pace) -
         peers.keep(&ShardSet::EMPTY, view).await;
         return RETRY;
     };
-    let held = peers.keep(&plan.turn, view).await;
+    let (held, has_let_go) = peers.keep(&plan.turn, view).await;
     queue.offload(move |queue| queue.expire(plan.first)).await;
     let wanted = plan.turn.difference(&held);
     if view.allows_takeover && !wanted.is_empty() && peers.take_over(&wanted, view).await {
@@ -82,7 +82,7 @@ async fn send_next(endpoint: &Arc<Endpoint>, view: &mut View, pace: &mut Pace) -
         return Duration::ZERO;
     };
     *pace = round.pace(began, busy);
-    let (sent, pause) = round.finish(endpoint.now());
+    let (sent, pause) = round.finish(has_let_go, endpoint.now());
     queue.state().position.add_sent(&sent);
     pause
 }

@@ -138,7 +138,8 @@ impl Round {
     }
 
     /// Returns what the position gains once the receiver has answered everything, and how long after this round's start the next one begins.
-    pub(crate) fn finish(self, now: Timestamp) -> (ShardTimes, Duration) {
+    /// An ingester that `has_let_go` of shards looks again soon: by newer reports, they may be its turn after all, and then nobody else takes them.
+    pub(crate) fn finish(self, has_let_go: bool, now: Timestamp) -> (ShardTimes, Duration) {
         let mut sent = ShardTimes::new();
         for window in &self.plan.windows {
             let mut end = window.end.min(window.complete);
@@ -151,7 +152,7 @@ impl Round {
         for (since, shards) in self.unfinished {
             sent.remove(&shards.into_iter().collect(), since..Timestamp::MAX);
         }
-        let pause = match (self.plan.is_behind, self.is_partial) {
+        let pause = match (self.plan.is_behind, self.is_partial || has_let_go) {
             (true, _) if !sent.is_empty() => Duration::ZERO,
             (false, false) => self.plan.period.to_std(),
             _ => RETRY,
@@ -206,13 +207,18 @@ mod tests {
             assert!(first.reads(&state).unwrap().is_empty());
             assert_eq!(first.reads(&state), None);
             assert_eq!(round(first.pace(Instant::now(), None), 2).token, next_token);
-            let (sent, pause) = first.finish(at(20));
+            let (sent, pause) = first.finish(false, at(20));
             let pieces = Vec::from_iter(sent.pieces().map(|(time, shards)| (time, shards.len())));
             assert_eq!(
                 (pieces, pause.as_secs()),
                 (vec![(at(0)..at(15), n_shards)], 5)
             );
         }
+    }
+
+    #[test]
+    fn the_next_round_comes_soon_after_letting_go() {
+        assert_eq!(round(Pace::default(), 1).finish(true, at(20)).1, RETRY);
     }
 
     #[test]

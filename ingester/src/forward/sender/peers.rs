@@ -92,13 +92,13 @@ impl Peers<'_> {
         (self.others().into_iter()).filter(|node| !view.silent.contains_key(node))
     }
 
-    /// Returns the shards of `turn` that it holds. If it lets go of others, an empty page tells the other ingesters not to wait for their next rounds.
-    pub(super) async fn keep(&self, turn: &ShardSet, view: &View) -> ShardSet {
+    /// Returns the shards of `turn` that it holds, and whether it has let go of others. If so, an empty page tells the other ingesters not to wait for their next rounds.
+    pub(super) async fn keep(&self, turn: &ShardSet, view: &View) -> (ShardSet, bool) {
         let (held, has_let_go) = self.0.state().holding.keep(turn);
         if has_let_go {
             join_all(self.answering(view).map(|node| self.put_page(node, None))).await;
         }
-        held
+        (held, has_let_go)
     }
 
     async fn put_page(&self, node: NodeId, page: Option<v1::QueuePage>) -> Option<()> {
