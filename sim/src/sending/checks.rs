@@ -330,7 +330,7 @@ impl Judge<'_> {
 
     /// Queries find each exemplar that was sent, unless a disk may have lost it.
     fn kept_exemplars(&self) -> Verdict {
-        let mut verdict = Verdict::new("stored exemplars", 100);
+        let mut verdict = Verdict::new("stored exemplars", 50);
         for (key, accepted) in &self.state.receiver.exemplars {
             let Some(&sent) = accepted
                 .first()
