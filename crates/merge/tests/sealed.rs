@@ -17,6 +17,9 @@ use tsdb::{
     pack::{PackRead, Scope},
 };
 
+#[path = "sealed/churn.rs"]
+mod churn;
+
 const MINUTE: i64 = 60_000;
 const HOUR: i64 = 60 * MINUTE;
 /// The samples lie around the end of a day, so that they are in two blocks.
@@ -137,17 +140,18 @@ fn store(db: &Tsdb, rows: &[Row]) {
     }
 }
 
+const STAMP: Stamp = Stamp {
+    outcome: Outcome::Success,
+    epoch: 1,
+    rank: 0,
+    node: NodeId(1),
+    timestamps: TimestampRules::NONE,
+};
+
 fn push(db: &Tsdb, kind: &str, samples: impl Iterator<Item = (Timestamp, f64)>) {
-    let stamp = Stamp {
-        outcome: Outcome::Success,
-        epoch: 1,
-        rank: 0,
-        node: NodeId(1),
-        timestamps: TimestampRules::NONE,
-    };
     let samples: Vec<Sample> = samples.map(|(at, value)| Sample { at, value }).collect();
     let labels = labels(kind, "pushed");
-    db.append_unordered(&[PushedSamples::floats(&labels, &samples)], &|_| stamp)
+    db.append_unordered(&[PushedSamples::floats(&labels, &samples)], &|_| STAMP)
         .unwrap();
 }
 

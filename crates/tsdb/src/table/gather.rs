@@ -11,7 +11,7 @@ use crate::row::{DictionaryId, Ordinal};
 #[derive(Clone, Debug)]
 pub(super) enum RowMapping {
     Run(RowRun),
-    /// For each row its index, or `None` if it is not among them.
+    /// For each row its index, or `None` if it is not among them. Neither are the rows beyond the end of the list.
     Listed(Vec<Option<u32>>),
 }
 
@@ -247,15 +247,15 @@ fn mapped(mut column: Column, mapping: &RowMapping) -> Column {
 fn append(target: &mut Column, part: Column, mapping: &RowMapping) {
     match mapping {
         RowMapping::Run(run) if is_appendable(target, &part) => run.append(target, part),
-        RowMapping::Listed(merged)
+        RowMapping::Listed(_)
             if is_appendable(target, &part)
                 && part.times.is_empty()
                 && part.omitted.is_empty()
-                && part.rows.iter().all(|row| merged[row as usize].is_some()) =>
+                && part.rows.iter().all(|row| mapping.get(row).is_some()) =>
         {
             target
                 .rows
-                .extend(part.rows.iter().filter_map(|row| merged[row as usize]));
+                .extend(part.rows.iter().filter_map(|row| mapping.get(row)));
             target.values.append(part.values, 0..part.rows.len());
         }
         _ => append_mapped(target, &part, mapping),
