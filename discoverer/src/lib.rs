@@ -54,7 +54,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use cluster::{Load, Membership, Past};
 use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
-use runtime::{Components, ListenError, Readiness, TaskError, Tasks, base_router, serve_grpc};
+use runtime::{Components, ListenError, Readiness, TaskError, Tasks, base_router};
 use store::Store;
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -232,7 +232,7 @@ pub fn run(
         tasks.spawn_until_stopped("leader", leader.run());
         tasks.spawn_until_stopped("copies", service.clone().count_copies());
         let routes = tonic::service::Routes::new(group.service()).add_service(service.server());
-        tasks.spawn("grpc", |stop| serve_grpc(listeners.grpc, routes, stop));
+        listeners.grpc.start(&mut tasks, routes);
 
         // The discoverer joins the cluster as well, so that users see it among the members.
         Membership::start(

@@ -20,7 +20,7 @@ mod write;
 
 use std::sync::Arc;
 
-use cluster::{ClusterCache, LocalIngester, Membership};
+use cluster::{ClusterCache, GrpcServer, LocalIngester, Membership};
 use model::{NodeId, TimeRange};
 use prometheus_client::{
     encoding::EncodeLabelSet,
@@ -30,7 +30,7 @@ use proto::{
     MAX_MESSAGE_BYTES, NODE_KEY, WireError,
     v1::{self, ingester_server::IngesterServer, scrapes_server::ScrapesServer},
 };
-use runtime::{Listener, Tasks, serve_grpc};
+use runtime::Tasks;
 use tonic::{Request, Status, service::interceptor::InterceptedService};
 
 use self::{local::Local, service::Service, write::Declined};
@@ -124,7 +124,7 @@ pub(crate) fn start(
     tasks: &mut Tasks,
     serving: &Arc<Serving>,
     membership: &Membership,
-    listener: Box<dyn Listener>,
+    server: GrpcServer,
 ) {
     let cache = ClusterCache {
         cluster: membership.cluster(),
@@ -166,7 +166,7 @@ pub(crate) fn start(
     if let Some(archive) = archive {
         routes = routes.add_service(archive);
     }
-    tasks.spawn("grpc", |stop| serve_grpc(listener, routes, stop));
+    server.start(tasks, routes);
 }
 
 /// Applies [`check_node`] to the metadata of `request`.

@@ -48,7 +48,7 @@ use cluster::{Cluster, Load, Membership, Past};
 use futures::{FutureExt as _, future::BoxFuture};
 use prometheus_client::registry::Registry;
 use proto::v1::{activity_server::ActivityServer, querier_server::QuerierServer};
-use runtime::{Components, ListenError, Readiness, TaskError, Tasks, base_router, serve_grpc};
+use runtime::{Components, ListenError, Readiness, TaskError, Tasks, base_router};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -182,7 +182,7 @@ pub fn run(
             http.with_further_logins().serve(router, stop)
         });
         let routes = tonic::service::Routes::new(service).add_service(activity);
-        tasks.spawn("grpc", |stop| serve_grpc(listeners.grpc, routes, stop));
+        listeners.grpc.start(&mut tasks, routes);
         Ok(tasks.run(GRACE).await?)
     })
 }

@@ -1,7 +1,7 @@
 //! Exchanges the states of rules with the other rulers, which also shows which of them can be reached.
 use std::{collections::BTreeMap, convert::Infallible, sync::Arc, time::Duration};
 
-use cluster::Cluster;
+use cluster::{Cluster, MemberChannels as _};
 use futures::{Stream, StreamExt as _, stream, stream::FuturesUnordered};
 use proto::{
     MAX_MESSAGE_BYTES,
@@ -96,7 +96,7 @@ impl Follower {
 
     async fn receive(&self, member: &v1::Member) -> Result<Infallible, Status> {
         let silent = |_| Status::deadline_exceeded("no answer in time");
-        let client = RulerClient::new(self.channels.to(&member.grpc)?);
+        let client = RulerClient::new(self.channels.to_member(member)?);
         let mut client = client.max_decoding_message_size(MAX_MESSAGE_BYTES);
         let opened = timeout(SILENCE, client.follow(v1::FollowRequest {})).await;
         let mut updates = opened.map_err(silent)??.into_inner();

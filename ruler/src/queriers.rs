@@ -8,7 +8,7 @@ use std::{
     },
 };
 
-use cluster::Cluster;
+use cluster::{Cluster, MemberChannels as _};
 use model::{
     DynSort as _, Fingerprint, Labels, Matcher, Millis, Sample, TimeRange, Timestamp, Value,
 };
@@ -132,7 +132,11 @@ impl Queriers {
         address: &str,
         request: v1::InstantRequest,
     ) -> Result<v1::InstantResponse, Status> {
-        let client = QuerierClient::new(self.components.channels.to(address)?);
+        let client = QuerierClient::new(
+            self.components
+                .channels
+                .to_any(v1::Role::Querier, address)?,
+        );
         let mut client = client.max_decoding_message_size(MAX_MESSAGE_BYTES);
         Ok(client.instant(request).await?.into_inner())
     }

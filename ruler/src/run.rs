@@ -5,7 +5,7 @@ use cluster::{Configurations, Load, Membership, Past};
 use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
 use proto::{MAX_MESSAGE_BYTES, v1::ruler_server::RulerServer};
-use runtime::{Components, ListenError, Readiness, TaskError, Tasks, base_router, serve_grpc};
+use runtime::{Components, ListenError, Readiness, TaskError, Tasks, base_router};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
@@ -127,7 +127,7 @@ pub fn run(
         });
         let service = RulerServer::new(service).max_encoding_message_size(MAX_MESSAGE_BYTES);
         let routes = tonic::service::Routes::new(service);
-        tasks.spawn("grpc", move |stop| serve_grpc(listeners.grpc, routes, stop));
+        listeners.grpc.start(&mut tasks, routes);
         tasks.spawn("http", move |stop| listeners.http.serve(probes, stop));
         Ok(tasks.run(SHUTDOWN_TIMEOUT).await?)
     })

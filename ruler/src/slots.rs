@@ -1,5 +1,5 @@
 //! Waits for the scrapes that an evaluation should see.
-use cluster::Cluster;
+use cluster::{Cluster, MemberChannels as _};
 use futures::{StreamExt as _, future::ready, stream::FuturesUnordered};
 use model::{Millis, NodeId, Timestamp};
 use proto::v1::{self, scrapes_client::ScrapesClient};
@@ -31,7 +31,7 @@ pub(crate) async fn wait_for(
     };
     let ingesters = cluster.replicas.map().members().iter().filter(has_lease);
     let calls = ingesters.map(|node| async move {
-        let channel = channels.to(&cluster.member(*node)?.grpc).ok()?;
+        let channel = channels.to_member(cluster.member(*node)?).ok()?;
         let request = v1::WaitForSlotsRequest {
             until_millis: until.as_millis(),
         };

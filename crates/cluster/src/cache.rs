@@ -10,7 +10,9 @@ use runtime::{Offload, TracedChannel};
 use tokio::{sync::watch, time::timeout};
 use tonic::{Request, Response, Status};
 
-use crate::{Cluster, Discoverers, check_release, check_role, readable_config};
+use crate::{
+    Cluster, Discoverers, MemberChannels as _, check_release, check_role, readable_config,
+};
 
 /// How long an ingester may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(2);
@@ -116,7 +118,7 @@ where
     let mut calls = Vec::new();
     for channel in addresses
         .iter()
-        .filter_map(|a| discoverers.channels.to(a).ok())
+        .filter_map(|a| discoverers.channels.to_any(v1::Role::Ingester, a).ok())
     {
         let client = Client::new(channel).max_decoding_message_size(MAX_MESSAGE_BYTES);
         calls.push(timeout(TIMEOUT, call(client)));

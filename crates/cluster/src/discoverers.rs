@@ -9,6 +9,8 @@ use proto::{
 use runtime::{Channels, TracedChannel};
 use tonic::{Code, Status};
 
+use crate::MemberChannels as _;
+
 /// A client of one discoverer.
 pub type DiscovererClient = ClusterClient<TracedChannel>;
 
@@ -57,7 +59,7 @@ impl Discoverers {
     /// # Errors
     /// If `address` is not a valid address.
     pub fn client(&self, address: &str) -> Result<DiscovererClient, Status> {
-        let client = ClusterClient::new(self.channels.to(address)?);
+        let client = ClusterClient::new(self.channels.to_any(v1::Role::Discoverer, address)?);
         Ok(client.max_decoding_message_size(MAX_MESSAGE_BYTES))
     }
 
@@ -110,7 +112,8 @@ impl Discoverers {
     where
         F: Future<Output = Result<T, Status>>,
     {
-        let mut last = Status::unavailable("no discoverer addresses are configured");
+        let mut last = "no discoverer addresses are configured".to_owned();
+        let mut unimplemented = None;
         let known = self.leader.lock().clone();
         for first in known.into_iter().chain(self.addresses.iter().cloned()) {
             let mut address = first;
@@ -122,29 +125,36 @@ impl Discoverers {
                         return Ok(answer);
                     }
                     Ok(Err(status)) => status,
-                    Err(_) => Status::unavailable(format!("{address} did not answer in time")),
+                    Err(_) => Status::unavailable("it did not answer in time"),
                 };
                 match status.code() {
                     Code::FailedPrecondition | Code::Unavailable | Code::Cancelled => {}
                     Code::Unknown | Code::Internal | Code::DeadlineExceeded => {}
+                    // Another role of 0.3.0 may have taken the address, and another address may lead to the leader.
+                    Code::Unimplemented => unimplemented = Some(status.clone()),
                     _ => return Err(status),
                 }
+
                 let named = status
                     .metadata()
                     .get(LEADER_KEY)
                     .and_then(|v| v.to_str().ok());
-                let next = named.filter(|named| *named != address).map(str::to_owned);
-                last = status;
-                match next {
-                    Some(next) => address = next,
+                let named = named.map(str::to_owned);
+                last = format!("asked {address}: {}", status.message());
+                match named {
+                    Some(leader) if leader != address => address = leader,
+                    // A follower has answered at the address of the leader.
+                    Some(_) => {
+                        self.channels.reconnect(&address);
+                        break;
+                    }
                     None => break,
                 }
             }
         }
+
         *self.leader.lock() = None;
-        Err(Status::unavailable(format!(
-            "no discoverer leads: {}",
-            last.message()
-        )))
+        let no_leader = || Status::unavailable(format!("no discoverer leads: {last}"));
+        Err(unimplemented.unwrap_or_else(no_leader))
     }
 }

@@ -2,7 +2,7 @@
 use std::{io, net::IpAddr};
 
 use proto::v1;
-use runtime::{Components, ListenError, Listener};
+use runtime::{Callee, Components, ListenError, Listener, Tasks, serve_grpc};
 
 /// What every role needs to become a member of the cluster.
 #[derive(Clone, Debug)]
@@ -25,8 +25,23 @@ pub struct MemberSettings {
 pub struct Listeners {
     /// The HTTP server, which does not serve yet.
     pub http: web::Server,
-    /// Accepts gRPC connections.
-    pub grpc: Box<dyn Listener>,
+    /// The gRPC server, which does not serve yet.
+    pub grpc: GrpcServer,
+}
+
+/// The gRPC listener of a member.
+pub struct GrpcServer {
+    listener: Box<dyn Listener>,
+    own: Callee,
+}
+
+impl GrpcServer {
+    /// Starts the task that answers the calls for this member with `routes`.
+    pub fn start(self, tasks: &mut Tasks, routes: tonic::service::Routes) {
+        tasks.spawn("grpc", |stop| {
+            serve_grpc(self.listener, self.own, routes, stop)
+        });
+    }
 }
 
 impl MemberSettings {
@@ -67,6 +82,10 @@ impl MemberSettings {
         let grpc = components.listen_grpc(&self.grpc_listen_address).await?;
         let (http_port, grpc_port) = (http.port(), grpc.local_addr().port());
         self.identity = self.identity.on_ports(http_port, grpc_port);
+        let grpc = GrpcServer {
+            listener: grpc,
+            own: crate::callee(self.identity.role, &self.identity.id),
+        };
         Ok(Listeners { http, grpc })
     }
 }

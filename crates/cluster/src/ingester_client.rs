@@ -15,7 +15,7 @@ use runtime::{Components, TracedChannel};
 use tonic::{Code, Request, Response, Status, Streaming};
 
 pub use self::{archive::Listed, session::Sessions};
-use crate::{CoverageCache, LocalIngester, coverage_cache::versions_in};
+use crate::{CoverageCache, LocalIngester, MemberChannels as _, coverage_cache::versions_in};
 
 /// The generated gRPC client.
 pub type IngesterRpc = v1::ingester_client::IngesterClient<TracedChannel>;
@@ -62,28 +62,27 @@ impl From<Status> for IngesterError {
 }
 
 impl IngesterClient {
-    /// Returns a client of the ingester `node` at the gRPC `address`, which looks up its coverage in `coverages`. Answers contain
+    /// Returns a client of the ingester `member`, which looks up its coverage in `coverages`. Answers contain
     /// no samples that were deleted up to the deletion with the number `last_deletion`.
     ///
     /// # Errors
-    /// If `address` is not a valid address.
+    /// If the address of `member` is invalid.
     pub fn new(
         components: &Components,
         coverages: &CoverageCache,
         sessions: &Sessions,
-        node: NodeId,
-        address: &str,
+        member: &v1::Member,
         last_deletion: u64,
     ) -> Result<Self, Status> {
-        let channel = components.channels.to(address)?;
+        let channel = components.channels.to_member(member)?;
         let rpc = IngesterRpc::new(channel.clone());
         Ok(Self {
             channel,
             n_received: Arc::default(),
             rpc: rpc.max_decoding_message_size(MAX_MESSAGE_BYTES),
-            local: components.local.get(address),
-            node,
-            address: address.to_owned(),
+            local: components.local.get(&member.grpc),
+            node: NodeId(member.node),
+            address: member.grpc.clone(),
             coverages: coverages.clone(),
             sessions: sessions.clone(),
             last_deletion,

@@ -42,14 +42,14 @@ pub use coverage_cache::CoverageCache;
 pub use discoverers::{DiscovererClient, Discoverers};
 pub use disk::{Disk, Past};
 pub use features::{Feature, FeatureArgs};
-pub use identity::{Identity, Listeners, MemberSettings};
+pub use identity::{GrpcServer, Identity, Listeners, MemberSettings};
 pub use ingester_client::{
     IngesterClient, IngesterError, IngesterRpc, Listed, Sessions, request_for,
 };
 pub use local_ingester::LocalIngester;
 pub use membership::{Load, Membership};
 pub use reads::{Aggregation, Division, Pin, ReadBatch, ReadBatches, ReadMode, SummaryRequest};
-pub use role::{check_role, role_name};
+pub use role::{MemberChannels, callee, check_role, role_name};
 pub use seen::Seen;
 pub use state::{Cluster, ring_members};
 pub use teams::{CommittedTeams, MAX_TEAM_GROUPS, TeamsCache, check_release};

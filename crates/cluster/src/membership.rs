@@ -1,5 +1,6 @@
 //! Membership in the cluster: a member joins, renews its lease, and follows the cluster's state.
 mod lease;
+mod lease_log;
 mod usage;
 
 use std::{collections::HashMap, sync::Arc};

@@ -1,6 +1,6 @@
-//! The names of the roles in certificates.
-use proto::v1::Role;
-use runtime::Peer;
+//! The names of the roles in certificates and in calls.
+use proto::v1::{Member, Role};
+use runtime::{Callee, Channels, Peer, TracedChannel};
 use tonic::{Request, Status};
 
 /// Returns the DNS name with which a certificate proves `role`, such as `ingester.pleiades`.
@@ -26,5 +26,39 @@ pub fn check_role<T>(request: &Request<T>, role: Role) -> Result<(), Status> {
             format!("the certificate of the caller lacks the DNS name {name}"),
         )),
         _ => Ok(()),
+    }
+}
+
+const fn role_in_calls(role: Role) -> &'static str {
+    match role {
+        Role::Unspecified => "member",
+        Role::Discoverer => "discoverer",
+        Role::Ingester => "ingester",
+        Role::Querier => "querier",
+        Role::Ruler => "ruler",
+    }
+}
+
+/// Returns how calls name the member `id` of `role`.
+pub fn callee(role: Role, id: &str) -> Callee {
+    Callee::one(role_in_calls(role), id)
+}
+
+/// Opens channels to the members of a cluster. Both methods fail only if the address is invalid.
+pub trait MemberChannels {
+    /// Returns a channel on which only `member` answers.
+    fn to_member(&self, member: &Member) -> Result<TracedChannel, Status>;
+
+    /// Returns a channel to `address`, on which any member of `role` answers.
+    fn to_any(&self, role: Role, address: &str) -> Result<TracedChannel, Status>;
+}
+
+impl MemberChannels for Channels {
+    fn to_member(&self, member: &Member) -> Result<TracedChannel, Status> {
+        self.to(&member.grpc, callee(member.role(), &member.id))
+    }
+
+    fn to_any(&self, role: Role, address: &str) -> Result<TracedChannel, Status> {
+        self.to(address, Callee::any(role_in_calls(role)))
     }
 }

@@ -17,7 +17,7 @@ pub struct Components {
     pub cluster_network: Arc<dyn Network>,
     /// Runs work that blocks or computes.
     pub offload: Offload,
-    /// gRPC channels to other processes, one per address.
+    /// gRPC channels to other processes.
     pub channels: Channels,
     /// Services that roles of this process offer each other without a connection.
     pub local: LocalServices,

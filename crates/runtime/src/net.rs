@@ -273,18 +273,39 @@ impl Listener for tokio::net::TcpListener {
     }
 }
 
-/// Connects tonic clients through `network`. `ip` is tried before the host of `uri`.
+/// Which address of a member is tried first, if it has both.
+#[derive(Clone, Copy)]
+pub(crate) enum FirstAttempt {
+    Ip,
+    Name,
+}
+
+impl FirstAttempt {
+    pub(crate) const fn other(self) -> Self {
+        match self {
+            Self::Ip => Self::Name,
+            Self::Name => Self::Ip,
+        }
+    }
+}
+
+/// Connects tonic clients through `network`, to `ip` or to the host of `uri`.
 pub(crate) async fn connect(
     network: Arc<dyn Network>,
     uri: http::Uri,
     ip: Option<IpAddr>,
+    first_attempt: FirstAttempt,
 ) -> io::Result<hyper_util::rt::TokioIo<Connection>> {
     let authority = uri.authority().map(ToString::to_string).unwrap_or_default();
     let by_name = network.connect(authority);
     let connection = match ip.zip(uri.port_u16()) {
         Some(address) => {
             let by_ip = network.connect(SocketAddr::from(address).to_string());
-            connect_any(VecDeque::from([by_ip, by_name])).await?
+            let attempts = match first_attempt {
+                FirstAttempt::Ip => [by_ip, by_name],
+                FirstAttempt::Name => [by_name, by_ip],
+            };
+            connect_any(attempts.into()).await?
         }
         None => by_name.await?,
     };

@@ -1,12 +1,17 @@
 //! gRPC servers with the middleware that every role needs.
 use std::{io, time::Duration};
 
+use axum::{
+    extract::{Request, State},
+    middleware::{self, Next},
+    response::Response,
+};
 use futures::future::BoxFuture;
 use tokio_util::sync::CancellationToken;
 use tower::limit::GlobalConcurrencyLimitLayer;
 use tracing::Span;
 
-use crate::{cut::Cut, net::Listener, trace::parent_of};
+use crate::{Callee, cut::Cut, net::Listener, trace::parent_of};
 
 /// The number of concurrent gRPC calls; more are rejected with RESOURCE_EXHAUSTED.
 const GRPC_CONCURRENCY: usize = 1024;
@@ -19,12 +24,14 @@ const GRACE: Duration = Duration::from_millis(300);
 
 /// Serves `routes` until `stop`, then gives running calls a short time to end and closes all streams.
 ///
-/// Each call runs in a span whose parent is the caller's span. Calls above the limit are rejected at once.
+/// Each call runs in a span whose parent is the caller's span. Calls above the limit are rejected at once, and so are
+/// calls for another member than `own`.
 ///
 /// # Errors
 /// If the listener fails.
 pub fn serve_grpc(
     listener: Box<dyn Listener>,
+    own: Callee,
     routes: tonic::service::Routes,
     stop: CancellationToken,
 ) -> BoxFuture<'static, Result<(), tonic::transport::Error>> {
@@ -39,6 +46,8 @@ pub fn serve_grpc(
                 Some((Ok::<_, io::Error>(connection), listener))
             }
         });
+        let check = middleware::from_fn_with_state(own, check_callee);
+        let routes = routes.into_axum_router().layer(check).into();
         let server = tonic::transport::Server::builder()
             .trace_fn(span)
             .timeout(GRPC_TIMEOUT)
@@ -62,6 +71,18 @@ pub fn serve_grpc(
             () = overdue => Ok(()),
         }
     })
+}
+
+/// Refuses a call for another member before any handler sees it, and tells the caller whom it has reached.
+async fn check_callee(State(own): State<Callee>, request: Request, next: Next) -> Response {
+    let is_meant = Callee::read(request.headers()).is_none_or(|callee| callee.includes(&own));
+    let mut response = if is_meant {
+        next.run(request).await
+    } else {
+        tonic::Status::unavailable(format!("this is {own}")).into_http()
+    };
+    own.write(response.headers_mut());
+    response
 }
 
 /// Keeps hyper from adding the date, which gRPC does not need: its size would change the course of simulations.

@@ -14,7 +14,7 @@ use proto::{
     MAX_MESSAGE_BYTES,
     v1::{RaftMessage, raft_client::RaftClient},
 };
-use runtime::{Channels, TracedChannel};
+use runtime::{Callee, Channels, TracedChannel};
 use serde::{Serialize, de::DeserializeOwned};
 use tokio_util::task::AbortOnDropHandle;
 use tonic::{Response, Status};
@@ -44,6 +44,7 @@ impl RaftNetworkFactory<TypeConfig> for PeerClients {
     async fn new_client(&mut self, target: u64, peer: &Peer) -> PeerClient {
         let link = Link {
             target,
+            callee: peer.callee(),
             address: self.addresses.get(&target).unwrap_or(&peer.grpc).clone(),
             channels: self.channels.clone(),
         };
@@ -73,6 +74,7 @@ struct Append {
 #[derive(Clone)]
 struct Link {
     target: u64,
+    callee: Callee,
     address: String,
     channels: Channels,
 }
@@ -113,7 +115,7 @@ impl Link {
     }
 
     fn client(&self) -> Result<RaftClient<TracedChannel>, Status> {
-        let client = RaftClient::new(self.channels.to(&self.address)?);
+        let client = RaftClient::new(self.channels.to(&self.address, self.callee.clone())?);
         Ok(client
             .max_decoding_message_size(MAX_MESSAGE_BYTES)
             .max_encoding_message_size(MAX_MESSAGE_BYTES))

@@ -60,7 +60,8 @@ impl Cluster {
         let group = group.await.unwrap();
         let listener = self.network.listen(peer.grpc.clone()).await.unwrap();
         let routes = tonic::service::Routes::new(group.service());
-        tasks.spawn("grpc", |stop| serve_grpc(listener, routes, stop));
+        let own = peer.callee();
+        tasks.spawn("grpc", |stop| serve_grpc(listener, own, routes, stop));
         let ended = tokio::spawn(async move {
             tasks.run(Duration::from_secs(5)).await.unwrap();
         });

@@ -24,6 +24,11 @@ pub struct Peer {
 }
 
 impl Peer {
+    /// Returns how calls name this peer. The vote of another discoverer at its address would count twice.
+    pub(crate) fn callee(&self) -> runtime::Callee {
+        cluster::callee(proto::v1::Role::Discoverer, &self.id)
+    }
+
     /// Returns the ID of a discoverer in the group. It is a hash of the name, so that adding a peer changes no other
     /// ID.
     pub(crate) fn number(id: &str) -> u64 {

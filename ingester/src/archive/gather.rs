@@ -1,6 +1,6 @@
 //! Copies the rows of all disks into the scratch database of a pack, where the replicas are merged.
 use ::archive::{Expiry, plan::Job};
-use cluster::IngesterRpc;
+use cluster::{IngesterRpc, MemberChannels as _};
 use coverage::{Coverage, ShardSet, ShardTimes, missing};
 use model::{GroupSlice, Millis, Timestamp};
 use proto::{DELETION_KEY, MAX_MESSAGE_BYTES, SliceJoiner, WireError, v1};
@@ -129,8 +129,9 @@ impl Archive {
         source: &Source,
         last_deletion: u64,
     ) -> Result<Exported, JobError> {
-        let failed =
-            |status: Status| JobError::Source(source.address.clone(), status.message().to_owned());
+        let failed = |status: Status| {
+            JobError::Source(source.member.grpc.clone(), status.message().to_owned())
+        };
         let (db, partition, slots) = (scratch.db.clone(), job.partition, job.span.slots());
         let inventory = self
             .storage
@@ -152,7 +153,7 @@ impl Archive {
             .node
             .components
             .channels
-            .to(&source.address)
+            .to_member(&source.member)
             .map_err(failed)?;
         let mut rpc = IngesterRpc::new(channel).max_decoding_message_size(MAX_MESSAGE_BYTES);
         let silent = |_| failed(Status::deadline_exceeded("it has stopped sending its rows"));

@@ -2,7 +2,7 @@
 use std::{sync::Arc, time::Duration};
 
 use ::archive::{Border, Catalog, DiskRecord, Pack, Span, day_of, plan::Disks};
-use cluster::Cluster;
+use cluster::{Cluster, MemberChannels as _};
 use coverage::ShardTimes;
 use futures::future::join_all;
 use model::{DynSort as _, NodeId, Timestamp};
@@ -18,7 +18,7 @@ const TIMEOUT: Duration = Duration::from_secs(10);
 /// An ingester that has answered.
 pub(super) struct Source {
     pub(super) node: NodeId,
-    pub(super) address: String,
+    pub(super) member: v1::Member,
     /// `None` if it has no archive.
     pub(super) days: Option<v1::DaysResponse>,
 }
@@ -82,7 +82,7 @@ impl Archive {
 
     async fn ask(&self, member: &v1::Member) -> Option<Source> {
         let (node, channels) = (NodeId(member.node), &self.node.components.channels);
-        let mut client = ArchiveClient::new(channels.to(&member.grpc).ok()?);
+        let mut client = ArchiveClient::new(channels.to_member(member).ok()?);
         let call = client.days(cluster::request_for(node, 0, v1::DaysRequest {}));
         let days = match timeout(TIMEOUT, call).await.ok()? {
             Err(status) if status.code() == Code::Unimplemented => None,
@@ -90,7 +90,7 @@ impl Archive {
         };
         Some(Source {
             node,
-            address: member.grpc.clone(),
+            member: member.clone(),
             days,
         })
     }

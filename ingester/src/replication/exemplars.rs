@@ -4,7 +4,7 @@
 //! Queries find it there, since they ask all ingesters for exemplars.
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use cluster::Cluster;
+use cluster::{Cluster, MemberChannels as _};
 use model::{GroupKey, NodeId};
 use proto::v1::{self, MemberState, scrapes_client::ScrapesClient};
 use tokio::time::timeout;
@@ -92,7 +92,7 @@ async fn give(
     let member = cluster
         .member(to)
         .ok_or_else(|| Status::not_found("it is no member"))?;
-    let mut client = ScrapesClient::new(replica.node.components.channels.to(&member.grpc)?);
+    let mut client = ScrapesClient::new(replica.node.components.channels.to_member(member)?);
     let request = cluster::request_for(to, 0, request);
     let answer = timeout(TIMEOUT, client.adopt_exemplars(request)).await;
     answer

@@ -3,6 +3,7 @@
 //! No coverage shows that the other replicas lack these rows, so each of them asks before it ends the target, and again until all have answered.
 use std::{collections::BTreeMap, time::Duration};
 
+use cluster::MemberChannels as _;
 use coverage::{ShardSet, Transfer};
 use futures::future::join_all;
 use model::{GroupKey, Millis, NodeId, Outcome, TimeRange, Timestamp};
@@ -172,7 +173,7 @@ impl Search {
 }
 
 fn client_of(replica: &Replica, member: &v1::Member) -> Option<ScrapesClient<TracedChannel>> {
-    let channel = replica.node.components.channels.to(&member.grpc);
+    let channel = replica.node.components.channels.to_member(member);
     channel.ok().map(ScrapesClient::new)
 }
 
@@ -188,7 +189,7 @@ pub(crate) async fn take(
         shards: ShardSet::from_iter([group.shard()]),
         range: slots.start()..slots.end() + Millis::new(1),
     };
-    let copied = timeout(TRANSFER_TIME, transfer::run(replica, &rows, &member.grpc)).await;
+    let copied = timeout(TRANSFER_TIME, transfer::run(replica, &rows, member)).await;
     let copied = copied.unwrap_or_else(|_| Err(Status::deadline_exceeded("it takes too long")));
     copied.map(drop).inspect_err(|status| {
         replica.metrics.transfer_failures.inc();

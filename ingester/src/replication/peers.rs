@@ -1,7 +1,7 @@
 //! Asks the other ingesters what they have.
 use std::time::Duration;
 
-use cluster::{Cluster, IngesterRpc};
+use cluster::{Cluster, IngesterRpc, MemberChannels as _};
 use coverage::{Coverage, Peer, Peers};
 use futures::future::join_all;
 use model::{NodeId, Timestamp};
@@ -37,7 +37,7 @@ pub(super) async fn ask(node: &Node, cluster: &Cluster) -> Peers {
 
 /// Returns what `member` has, or `None` if it does not answer in time.
 async fn ask_one(node: &Node, member: &v1::Member) -> Option<Peer> {
-    let mut rpc = rpc(node, &member.grpc).ok()?;
+    let mut rpc = rpc(node, member).ok()?;
     let request = cluster::request_for(NodeId(member.node), 0, v1::CoverageRequest::default());
     let answer = timeout(TIMEOUT, rpc.coverage(request));
     let answer = answer.await.ok()?.ok()?.into_inner();
@@ -49,8 +49,8 @@ async fn ask_one(node: &Node, member: &v1::Member) -> Option<Peer> {
     })
 }
 
-/// Returns a client of the ingester at `address`.
-pub(super) fn rpc(node: &Node, address: &str) -> Result<IngesterRpc, Status> {
-    let rpc = IngesterRpc::new(node.components.channels.to(address)?);
+/// Returns a client of the ingester `member`.
+pub(super) fn rpc(node: &Node, member: &v1::Member) -> Result<IngesterRpc, Status> {
+    let rpc = IngesterRpc::new(node.components.channels.to_member(member)?);
     Ok(rpc.max_decoding_message_size(MAX_MESSAGE_BYTES))
 }

@@ -78,8 +78,8 @@ impl Repairer {
                 self.readiness.set(true);
             }
             ticks.tick().await;
-            while let Some((transfer, address)) = self.next_transfer().await {
-                match transfer::run(&self.replica, &transfer, &address).await {
+            while let Some((transfer, source)) = self.next_transfer().await {
+                match transfer::run(&self.replica, &transfer, &source).await {
                     Ok(copied) => {
                         self.catch_up.copied(&transfer, copied.n_bytes);
                         self.replace_damage(&copied.complete).await;
@@ -88,7 +88,10 @@ impl Repairer {
                         self.catch_up.ask_again();
                         self.replica.metrics.transfer_failures.inc();
                         let error = status.message();
-                        warn!(from = address, error, "copying rows from a replica failed");
+                        warn!(
+                            from = source.grpc,
+                            error, "copying rows from a replica failed"
+                        );
                         break;
                     }
                 }
@@ -96,8 +99,8 @@ impl Repairer {
         }
     }
 
-    /// Returns what to copy next, and the address of the ingester that has it.
-    async fn next_transfer(&mut self) -> Option<(Transfer, String)> {
+    /// Returns what to copy next, and the ingester that has it.
+    async fn next_transfer(&mut self) -> Option<(Transfer, v1::Member)> {
         // Read before the members: all that joined up to this time are among them.
         let confirmed = self.replica.storage.coverage().known().confirmed;
         let cluster = Arc::clone(&self.replica.node.cluster.borrow());
@@ -138,8 +141,8 @@ impl Repairer {
         };
         metrics.set_lacking(&lacking);
         let transfer = transfer?;
-        let address = cluster.member(transfer.from)?.grpc.clone();
-        Some((transfer, address))
+        let source = cluster.member(transfer.from)?.clone();
+        Some((transfer, source))
     }
 
     /// Adds what needs no transfer: the times up to `confirmed` for which every other member was heard.

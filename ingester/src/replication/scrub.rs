@@ -164,7 +164,7 @@ impl Scrubber<'_> {
             range: Some(self.range().into()),
             ..Default::default()
         };
-        let theirs = rpc(node, &member.grpc)?
+        let theirs = rpc(node, member)?
             .digests(request)
             .await?
             .into_inner()
@@ -196,9 +196,7 @@ impl Scrubber<'_> {
         };
         let mut n_samples = 0;
         if !part.shards.is_empty() {
-            n_samples = transfer::run(self.replica, &part, &member.grpc)
-                .await?
-                .n_samples;
+            n_samples = transfer::run(self.replica, &part, member).await?.n_samples;
         }
         warn!(peer = member.grpc, n_shards = differing.len(), hour = %self.hour.start, n_samples, "digest mismatch");
         Ok(())

@@ -50,11 +50,11 @@ struct Received {
     n_bytes: u64,
 }
 
-/// Copies rows from the ingester at `address`.
+/// Copies rows from the ingester `source`.
 pub(crate) async fn run(
     replica: &Replica,
     transfer: &Transfer,
-    address: &str,
+    source: &v1::Member,
 ) -> Result<TransferResult, Status> {
     let Received {
         mut theirs,
@@ -62,7 +62,7 @@ pub(crate) async fn run(
         mut first_kept,
         mut n_samples,
         mut n_bytes,
-    } = receive(replica, transfer, address, SealedGroups::AsStored).await?;
+    } = receive(replica, transfer, source, SealedGroups::AsStored).await?;
     if !refused.is_empty() {
         info!(
             n_shards = refused.len(),
@@ -72,7 +72,7 @@ pub(crate) async fn run(
             shards: refused.clone(),
             ..transfer.clone()
         };
-        let rows = receive(replica, &rest, address, SealedGroups::AsRows).await?;
+        let rows = receive(replica, &rest, source, SealedGroups::AsRows).await?;
         // The source may have found damage meanwhile.
         let lacking =
             ShardTimes::of(refused, Timestamp::MIN..Timestamp::MAX).difference(&rows.theirs.rows);
@@ -104,12 +104,12 @@ pub(crate) async fn run(
 async fn receive(
     replica: &Replica,
     transfer: &Transfer,
-    address: &str,
+    source: &v1::Member,
     sealed_groups: SealedGroups,
 ) -> Result<Received, Status> {
     let db = &replica.storage.db;
     let mut first_kept = transfer.range.start.max(db.first_kept());
-    let (deletion, mut messages) = open(replica, transfer, address, sealed_groups).await?;
+    let (deletion, mut messages) = open(replica, transfer, source, sealed_groups).await?;
     let _open = db.open_transfer();
     let (mut joiner, mut grafter) = (SliceJoiner::default(), Grafter::new(db, deletion));
     let (mut groups, mut sealed, mut n_bytes) = (Vec::new(), Vec::new(), 0);
@@ -165,7 +165,7 @@ async fn receive(
 async fn open(
     replica: &Replica,
     transfer: &Transfer,
-    address: &str,
+    source: &v1::Member,
     sealed_groups: SealedGroups,
 ) -> Result<(u64, BoxStream<'static, Result<v1::ExportResponse, Status>>), Status> {
     let range = TimeRange::new(transfer.range.start, transfer.range.end - Millis::new(1))
@@ -184,7 +184,7 @@ async fn open(
         by_slots: false,
     };
     loop {
-        let answer = rpc(&replica.node, address)?
+        let answer = rpc(&replica.node, source)?
             .export(cluster::request_for(transfer.from, 0, request.clone()))
             .await?;
         let deletion = answer.metadata().get(DELETION_KEY);

@@ -5,7 +5,7 @@ mod exporter;
 use std::{sync::Arc, time::Duration};
 
 use axum::{Router, routing::any};
-use cluster::MemberSettings;
+use cluster::{MemberChannels as _, MemberSettings};
 use futures::TryStreamExt as _;
 use ingester::{Limits, Settings};
 use model::{
@@ -167,7 +167,13 @@ impl Harness {
             .unwrap();
         let service = v1::cluster_server::ClusterServer::new(self.discoverer.clone());
         let routes = tonic::service::Routes::new(service);
-        tokio::spawn(serve_grpc(listener, routes, self.discoverer_stop.clone()));
+        let own = cluster::callee(v1::Role::Discoverer, "discoverer-0");
+        tokio::spawn(serve_grpc(
+            listener,
+            own,
+            routes,
+            self.discoverer_stop.clone(),
+        ));
     }
 
     pub(crate) fn stop_discoverer(&mut self) {
@@ -274,7 +280,12 @@ impl Harness {
 
     pub(crate) fn client(&self) -> IngesterClient<TracedChannel> {
         let address = format!("{}.inside:1", self.discoverer.member.0);
-        IngesterClient::new(self.components.channels.to(&address).unwrap())
+        IngesterClient::new(
+            self.components
+                .channels
+                .to_any(v1::Role::Ingester, &address)
+                .unwrap(),
+        )
     }
 
     pub(crate) fn now(&self) -> Timestamp {

@@ -28,7 +28,14 @@ fn client(harness: &Harness, sessions: &Sessions, node: NodeId) -> IngesterClien
         local: Default::default(),
         ..harness.components.clone()
     };
-    IngesterClient::new(&components, coverages, sessions, node, INGESTER, 0).unwrap()
+    let member = v1::Member {
+        node: node.0,
+        id: "ingester-0".to_owned(),
+        role: v1::Role::Ingester.into(),
+        grpc: INGESTER.to_owned(),
+        ..Default::default()
+    };
+    IngesterClient::new(&components, coverages, sessions, &member, 0).unwrap()
 }
 
 /// Evaluates the aggregation in `text` at 10,000 steps with 4 MiB of memory. Returns the pin, and the state at the first step.

@@ -38,6 +38,7 @@ mod senders;
 mod shipping;
 mod support;
 mod surface;
+mod swaps;
 mod targets;
 mod teams;
 mod tls;

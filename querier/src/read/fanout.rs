@@ -279,8 +279,7 @@ impl Ingesters {
             components,
             coverages,
             &self.sessions,
-            NodeId(member.node),
-            &member.grpc,
+            member,
             cluster.last_deletion,
         );
         Ok(client?)

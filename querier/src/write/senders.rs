@@ -1,7 +1,7 @@
 //! Asks the ingesters about what all queriers must agree on: the elected replica of an HA pair, and the totals of deltas.
 use std::collections::BTreeMap;
 
-use cluster::{Cluster, PushedSeries};
+use cluster::{Cluster, MemberChannels as _, PushedSeries};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use model::{GroupKey, JOB_LABEL, Labels, NodeId, Sample, Timestamp};
 use proto::{
@@ -36,7 +36,7 @@ fn client(
     let member = node
         .and_then(|node| cluster.member(node))
         .ok_or_else(|| Status::unavailable("no ingester is healthy"))?;
-    Ok(SendersClient::new(components.channels.to(&member.grpc)?)
+    Ok(SendersClient::new(components.channels.to_member(member)?)
         .max_decoding_message_size(MAX_MESSAGE_BYTES))
 }
 

@@ -97,9 +97,10 @@ impl Setup {
     pub(crate) async fn start(self) -> Cluster {
         let network = InProcess::default();
         let stop = CancellationToken::new();
-        let serve = async |address: String, routes: Routes| {
-            let listener = network.listen(address).await.unwrap();
-            tokio::spawn(serve_grpc(listener, routes, stop.clone()));
+        let serve = async |member: &v1::Member, routes: Routes| {
+            let listener = network.listen(member.grpc.clone()).await.unwrap();
+            let own = cluster::callee(member.role(), &member.id);
+            tokio::spawn(serve_grpc(listener, own, routes, stop.clone()));
         };
         let mut members = Vec::new();
         let writes = Writes::default();
@@ -117,14 +118,14 @@ impl Setup {
                     let owns = |shard: &Shard| map.owners(*shard).any(|n| n.0 == member.node);
                     let shards = Shard::all().filter(owns).collect();
                     let routes = ingester::routes(behaviour, slices, shards, state, writes.clone());
-                    serve(member.grpc.clone(), routes).await;
+                    serve(&member, routes).await;
                 }
             }
             members.push(member);
         }
         if let Some(groups) = self.rules {
             let member = member(100, "ruler", v1::Role::Ruler);
-            serve(member.grpc.clone(), ruler::routes(groups)).await;
+            serve(&member, ruler::routes(groups)).await;
             members.push(member);
         }
         let mut states = vec![members.clone()];
@@ -133,15 +134,16 @@ impl Setup {
             let shards = ShardSet::default();
             let routes =
                 ingester::routes(Behaviour::Healthy, slices, shards, state, writes.clone());
-            serve(member.grpc.clone(), routes).await;
+            serve(&member, routes).await;
             members.push(member);
             states.push(members);
         }
         let routes = discoverer::routes(states, &map.encode(), self.teams);
-        serve("discoverer.inside:1".to_owned(), routes).await;
+        let discoverer = member(0, "discoverer", v1::Role::Discoverer);
+        serve(&discoverer, routes).await;
 
         let settings = Settings {
-            member: MemberSettings::in_process("querier", v1::Role::Querier, "discoverer.inside:1"),
+            member: MemberSettings::in_process("querier", v1::Role::Querier, &discoverer.grpc),
             notice: None,
             enable_lifecycle: self.lifecycle,
             enable_remote_write_receiver: self.remote_write,

@@ -1,6 +1,7 @@
 //! Queries while ingesters fail, and queries that reach a limit.
 use std::time::Duration;
 
+use cluster::MemberChannels as _;
 use model::GroupSlice;
 use proto::v1::{self, querier_client::QuerierClient};
 use querier::QuerySettings;
@@ -128,7 +129,11 @@ async fn a_failed_ingester_is_skipped_while_other_replicas_answer() {
 #[tokio::test(start_paused = true)]
 async fn a_ruler_gets_no_labels_of_the_series_that_it_knows() {
     let cluster = cluster(&[Healthy]).await;
-    let channel = cluster.components.channels.to("querier.inside:1").unwrap();
+    let channel = cluster
+        .components
+        .channels
+        .to_any(v1::Role::Querier, "querier.inside:1")
+        .unwrap();
     let known = [
         model::Labels::from_pairs([("gone", "1")]),
         model::Labels::empty(),
@@ -159,7 +164,11 @@ async fn a_ruler_gets_no_labels_of_the_series_that_it_knows() {
 #[tokio::test(start_paused = true)]
 async fn queries_of_rules_fail_if_data_is_missing() {
     let ask = async |cluster: &Cluster, query: &str, complete| {
-        let channel = cluster.components.channels.to("querier.inside:1").unwrap();
+        let channel = cluster
+            .components
+            .channels
+            .to_any(v1::Role::Querier, "querier.inside:1")
+            .unwrap();
         let request = v1::InstantRequest {
             query: query.to_owned(),
             time_millis: NOW_SECONDS * 1000,

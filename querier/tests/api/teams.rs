@@ -1,4 +1,5 @@
 //! What teams change beyond the HTTP API, which the end-to-end tests cover.
+use cluster::MemberChannels as _;
 use model::Matcher;
 use proto::v1::{self, querier_client::QuerierClient};
 
@@ -16,7 +17,11 @@ async fn a_confined_rule_reads_only_its_own_series_if_there_are_teams() {
         (setup().teams("{admins: [user:a], shared_metrics: [up]}"), 2),
     ] {
         let cluster = setup.start().await;
-        let channel = cluster.components.channels.to("querier.inside:1").unwrap();
+        let channel = cluster
+            .components
+            .channels
+            .to_any(v1::Role::Querier, "querier.inside:1")
+            .unwrap();
         let request = v1::InstantRequest {
             query: "up".to_owned(),
             time_millis: NOW_SECONDS * 1000,

@@ -66,7 +66,8 @@ pub(super) async fn run(session: Session, channels: Channels) {
 }
 
 async fn inventory(session: &Session, channels: &Channels, host: Host) -> Option<Inventory> {
-    let mut rpc = IngesterRpc::new(channels.to(&grpc(host)).ok()?);
+    let callee = cluster::callee(v1::Role::Ingester, &host.to_string());
+    let mut rpc = IngesterRpc::new(channels.to(&grpc(host), callee).ok()?);
     let answer = rpc.coverage(v1::CoverageRequest::default()).await.ok()?;
     let coverage = Coverage::try_from(answer.into_inner().coverage?).expect("coverage decodes");
     let names = format!("up|{PUSHED}|{DELETED}|{LATE}|{OLD}");

@@ -14,7 +14,7 @@ use tokio::{
 use tonic::{Code, Status};
 use tracing::{debug, info, warn};
 
-use super::{Load, Renewal, usage::UsageMeter};
+use super::{Load, Renewal, lease_log::LeaseLog, usage::UsageMeter};
 use crate::{Cluster, Discoverers, Disk, Identity, Past};
 
 /// The pause after a call that failed.
@@ -44,13 +44,14 @@ impl Holder {
         let mut tick = tokio::time::interval(HEARTBEAT);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut meter = UsageMeter::default();
+        let mut log = LeaseLog::new();
         let mut node = self.past.disk.borrow().node;
         loop {
             let mut disk = Disk {
                 node,
                 ..*self.past.disk.borrow_and_update()
             };
-            node = self.join(disk).await;
+            node = self.join(disk, &mut log).await;
             disk.node = node;
             if self
                 .node
@@ -66,7 +67,7 @@ impl Holder {
                 }
                 let load = load();
                 if load.is_disk_failing {
-                    debug!("no heartbeat, since the disk is full or fails");
+                    log.failed("its disk is full or fails");
                     continue;
                 }
                 // The lease starts when the heartbeat is sent, not when its answer arrives.
@@ -83,6 +84,7 @@ impl Holder {
                         return self.node.closed().await;
                     }
                     Ok(answer) => {
+                        log.renewed(sent_at);
                         let is_fresh = sent_at.elapsed() < CLOCK_MARGIN.to_std();
                         if let Some(millis) = answer.majority_time_millis.filter(|_| is_fresh) {
                             self.clock.compare(Timestamp::from_millis(millis));
@@ -100,7 +102,7 @@ impl Holder {
                     }
                     Err(status) if status.code() == Code::NotFound => break,
                     Err(status) => {
-                        debug!(error = status.message(), "heartbeat failed");
+                        log.failed(status.message());
                         tick.reset_after(RETRY);
                     }
                 }
@@ -109,7 +111,7 @@ impl Holder {
     }
 
     /// Joins with `disk`, and returns the number of the member.
-    async fn join(&self, disk: Disk) -> NodeId {
+    async fn join(&self, disk: Disk, log: &mut LeaseLog) -> NodeId {
         let (identity, mut logged) = (&self.identity, None);
         loop {
             let request = v1::JoinRequest {
@@ -140,7 +142,7 @@ impl Holder {
             {
                 warn!(error = status.message(), "waiting to join");
             } else {
-                debug!(error = status.message(), "join failed");
+                log.failed(status.message());
             }
             match code {
                 Code::OutOfRange => self.offer_state().await,

@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout_at};
 use tonic::Status;
 
 use super::{Messages, WriteError};
-use crate::{Cluster, LocalIngester, request_for};
+use crate::{Cluster, LocalIngester, MemberChannels as _, request_for};
 
 /// What a replica did with its part of a push.
 pub(super) struct Delivery {
@@ -127,7 +127,7 @@ async fn call(
         local.wait_for_deletion(cluster.last_deletion).await?;
         return local.write(request).await;
     }
-    let client = IngesterClient::new(components.channels.to(&member.grpc)?);
+    let client = IngesterClient::new(components.channels.to_member(member)?);
     let mut client = client.max_decoding_message_size(MAX_MESSAGE_BYTES);
     let request = request_for(NodeId(member.node), cluster.last_deletion, request);
     Ok(client.write(request).await?.into_inner())

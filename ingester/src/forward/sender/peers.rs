@@ -1,6 +1,7 @@
 //! Calls of a queue to the other ingesters.
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use cluster::MemberChannels as _;
 use coverage::ShardSet;
 use futures::future::join_all;
 use model::{NodeId, TimeRange, Timestamp};
@@ -43,9 +44,11 @@ impl Peers<'_> {
         method: impl FnOnce(ForwardingClient<TracedChannel>, Request<Q>) -> F,
     ) -> Result<A, Status> {
         let node = &self.0.host.node;
-        let address = node.cluster.borrow().member(to).map(|one| one.grpc.clone());
-        let address = address.ok_or_else(|| Status::not_found("it is no member"))?;
-        let client = ForwardingClient::new(node.components.channels.to(&address)?);
+        let cluster = node.cluster.borrow().clone();
+        let member = cluster
+            .member(to)
+            .ok_or_else(|| Status::not_found("it is no member"))?;
+        let client = ForwardingClient::new(node.components.channels.to_member(member)?);
         // A step has at least one whole row, however large its target is.
         let client = client.max_decoding_message_size(usize::MAX);
         let answer = timeout(time, method(client, cluster::request_for(to, 0, request))).await;

@@ -1,6 +1,7 @@
 //! Sends rows and progress to one peer.
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
+use cluster::MemberChannels as _;
 use model::{NodeId, Timestamp};
 use prost::Message as _;
 use proto::v1::{self, ScrapeProgress, scrapes_client::ScrapesClient};
@@ -176,7 +177,7 @@ impl Link {
             progress,
         };
         let n_bytes = request.encoded_len() as u64;
-        let mut client = ScrapesClient::new(shipping.node.components.channels.to(&member.grpc)?);
+        let mut client = ScrapesClient::new(shipping.node.components.channels.to_member(member)?);
         let answer = timeout(
             TIMEOUT * (1 + n_bytes / LARGE_BYTES) as u32,
             client.ship(request),

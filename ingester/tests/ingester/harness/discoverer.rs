@@ -137,7 +137,7 @@ impl Discoverer {
             replication_factor: self.members.len() as u32,
             members: Vec::from_iter(self.members.iter().map(|(name, node)| v1::Member {
                 node: node.0,
-                id: (*name).to_owned(),
+                id: format!("{name}-0"),
                 grpc: format!("{name}.inside:1"),
                 role: v1::Role::Ingester.into(),
                 state: v1::MemberState::Active.into(),

@@ -1,6 +1,7 @@
 //! Calls all rulers, or all queriers.
 use std::time::Duration;
 
+use cluster::MemberChannels as _;
 use futures::future::join_all;
 use proto::{
     MAX_MESSAGE_BYTES,
@@ -75,7 +76,7 @@ where
     F: Future<Output = Result<Response<T>, Status>>,
 {
     let name = format!("{} ({})", member.id, member.grpc);
-    let asked = async { call(api.engine.components.channels.to(&member.grpc)?).await };
+    let asked = async { call(api.engine.components.channels.to_member(member)?).await };
     match tokio::time::timeout(limit, asked).await {
         Ok(Ok(answer)) => Ok(answer.into_inner()),
         Ok(Err(status)) => Err(format!("{name}: {}", status.message())),
