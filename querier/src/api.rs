@@ -86,7 +86,8 @@ pub(crate) fn router(api: Arc<Api>, probes: Router) -> Router {
     // A browser asks with OPTIONS before it learns that a path is unknown.
     let v1 = v1
         .fallback(common::unrouted::wrong_path)
-        .method_not_allowed_fallback(common::unrouted::wrong_method);
+        .method_not_allowed_fallback(common::unrouted::wrong_method)
+        .layer(middleware::from_fn(common::error::answer_panics));
     let (v1, guard) = (v1.layer(cors), Arc::clone(&api));
     others
         .nest("/api/v1", v1.clone())

@@ -62,7 +62,7 @@ fn status(error: QueryError) -> Status {
             Status::resource_exhausted(text)
         }
         // The same query may succeed on other data.
-        QueryError::Eval(_) => Status::failed_precondition(text),
+        QueryError::Eval(_) | QueryError::Panicked(_) => Status::failed_precondition(text),
         QueryError::Timeout(_) => Status::deadline_exceeded(text),
         QueryError::Unavailable(_) | QueryError::QueueFull(..) => Status::unavailable(text),
     }

@@ -27,7 +27,7 @@ use cluster::Cluster;
 use model::{Labels, Matcher, Millis, Steps};
 use parking_lot::Mutex;
 use promql::{EvalError, ParseError, Plan, QueryOptions, ResultOrder, SampleCounts, ast::Expr};
-use runtime::{Components, MemoryShare, RequestMemory};
+use runtime::{Components, MemoryShare, Panicked, RequestMemory, catch_panic};
 use tokio::{sync::watch, time::Instant};
 use tracing::Instrument as _;
 
@@ -134,6 +134,9 @@ pub(crate) enum QueryError {
     /// The evaluation failed.
     #[error(transparent)]
     Eval(#[from] EvalError),
+    /// Parsing, reading or evaluating has met a bug.
+    #[error(transparent)]
+    Panicked(#[from] Panicked),
     /// The query reached its timeout in the given phase.
     #[error("query timed out in {0}")]
     Timeout(&'static str),
@@ -321,8 +324,15 @@ impl Engine {
         self.metrics.queries_active.inc();
         let span = tracing::info_span!("query", text = %query.text, steps = query.steps.count());
         let work = own.answer_within(&query, &running).instrument(span);
-        let answer = running.canceled.run_until_cancelled(work).await;
-        let answer = answer.unwrap_or(Err(EvalError::Canceled.into()));
+        let answer = match catch_panic(running.canceled.run_until_cancelled(work)).await {
+            Ok(Some(answer)) => answer,
+            Ok(None) => Err(EvalError::Canceled.into()),
+            Err(panicked) => {
+                tracing::error!(query = query.text, "query panicked");
+                Err(panicked.into())
+            }
+        };
+
         record.n_samples = answer.as_ref().map_or(0, |one| one.costs.samples.total);
         self.log(&query, &answer).await;
         if let Err(QueryError::QueueFull(..) | QueryError::Eval(EvalError::TooMuchMemory)) = &answer
@@ -340,7 +350,7 @@ impl Engine {
             Ok(_) => Outcome::Lost,
             Err(QueryError::Parse(_)) => Outcome::Invalid,
             Err(QueryError::Eval(EvalError::Canceled)) => Outcome::Canceled,
-            Err(QueryError::Eval(_)) => Outcome::Execution,
+            Err(QueryError::Eval(_) | QueryError::Panicked(_)) => Outcome::Execution,
             Err(QueryError::Timeout(_)) => Outcome::Timeout,
             Err(QueryError::Unavailable(_) | QueryError::QueueFull(..)) => Outcome::Unavailable,
         };

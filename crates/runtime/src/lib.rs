@@ -25,6 +25,7 @@ mod logfmt;
 mod memory;
 mod net;
 mod offload;
+mod panics;
 mod peer;
 mod process;
 mod server;
@@ -53,6 +54,7 @@ pub use memory::{
 };
 pub use net::{Connection, Io, Listener, Network, Tcp, UnixSocket, with_brackets};
 pub use offload::Offload;
+pub use panics::{Panicked, catch_panic};
 pub use peer::{CLUSTER_NAME, Peer};
 pub use process::ProcessUsage;
 pub use server::serve_grpc;

@@ -16,6 +16,11 @@ pub(crate) fn registry() -> Registry {
     let mut registry = Registry::default();
     registry.register_collector(Box::new(Process));
     registry.register_collector(Box::new(crate::expiry::ExpiryCollector));
+    registry.register(
+        "pleiades_panics",
+        "Panics, each of which is a bug; the log has their places",
+        crate::panics::PANICS.clone(),
+    );
     let build = BuildInfo::current();
     let version = Info::new(vec![
         ("version", build.version),

@@ -2,12 +2,11 @@
 use std::{
     collections::{BTreeMap, HashMap},
     convert::Infallible,
-    panic::AssertUnwindSafe,
     sync::Arc,
     time::Duration,
 };
 
-use futures::{FutureExt as _, StreamExt as _};
+use futures::StreamExt as _;
 use model::{GroupKey, Millis, Target, Timestamp};
 use tokio::{
     sync::{mpsc, watch},
@@ -283,7 +282,7 @@ async fn catch_panics(
 ) {
     loop {
         let scrape_loop = scrape_target(Arc::clone(&scraping), plan.clone(), start, stop.clone());
-        match AssertUnwindSafe(scrape_loop).catch_unwind().await {
+        match runtime::catch_panic(scrape_loop).await {
             Ok(()) => return,
             Err(_) => error!(group = %key, "scrape loop panicked"),
         }

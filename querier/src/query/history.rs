@@ -80,7 +80,7 @@ impl History for StoredHistory {
         let mut answer = self
             .wait(self.engine.answer(query))?
             .map_err(|error| match error {
-                QueryError::Parse(_) | QueryError::Eval(_) => {
+                QueryError::Parse(_) | QueryError::Eval(_) | QueryError::Panicked(_) => {
                     ReplayError::Failed(error.to_string())
                 }
                 QueryError::Timeout(_) | QueryError::Unavailable(_) | QueryError::QueueFull(..) => {

@@ -3,6 +3,7 @@ mod double;
 mod endpoints;
 mod failures;
 mod introspection;
+mod panics;
 mod queries;
 mod rulers;
 mod teams;

@@ -1,6 +1,8 @@
 //! Error responses in Prometheus' format.
 use axum::{
+    extract::Request,
     http::{StatusCode, header},
+    middleware::Next,
     response::{IntoResponse, Response},
 };
 
@@ -34,6 +36,8 @@ pub(crate) enum ErrorType {
     Unavailable,
     /// The client has too many queries in the queue.
     TooManyRequests,
+    /// The handler has met a bug.
+    Internal,
 }
 
 impl ErrorType {
@@ -47,6 +51,7 @@ impl ErrorType {
             Self::Timeout => "timeout",
             Self::Unavailable => "unavailable",
             Self::TooManyRequests => "too_many_requests",
+            Self::Internal => "internal",
         }
     }
 
@@ -58,6 +63,7 @@ impl ErrorType {
             Self::Execution | Self::TooMuchMemory => StatusCode::UNPROCESSABLE_ENTITY,
             Self::Canceled => StatusCode::from_u16(499).expect("499 has three digits"),
             Self::TooManyRequests => StatusCode::TOO_MANY_REQUESTS,
+            Self::Internal => StatusCode::INTERNAL_SERVER_ERROR,
             Self::Timeout | Self::Unavailable => StatusCode::SERVICE_UNAVAILABLE,
         }
     }
@@ -103,7 +109,7 @@ impl From<QueryError> for ApiError {
             }
             QueryError::Eval(EvalError::Canceled) => ErrorType::Canceled,
             QueryError::Eval(EvalError::TooMuchMemory) => ErrorType::TooMuchMemory,
-            QueryError::Eval(_) => ErrorType::Execution,
+            QueryError::Eval(_) | QueryError::Panicked(_) => ErrorType::Execution,
             QueryError::Timeout(_) => ErrorType::Timeout,
             QueryError::Unavailable(_) => ErrorType::Unavailable,
             QueryError::QueueFull(..) => ErrorType::TooManyRequests,
@@ -140,6 +146,15 @@ impl From<ReadError> for ApiError {
     fn from(error: ReadError) -> Self {
         QueryError::from(error).into()
     }
+}
+
+/// Answers a panic in a handler with an error in the API's format. Its status makes senders of samples try again.
+pub(crate) async fn answer_panics(request: Request, next: Next) -> Result<Response, ApiError> {
+    let response = runtime::catch_panic(next.run(request)).await;
+    response.map_err(|panicked| ApiError {
+        error_type: ErrorType::Internal,
+        message: panicked.to_string(),
+    })
 }
 
 /// An error of an endpoint whose clients read no JSON.
