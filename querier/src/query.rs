@@ -42,7 +42,7 @@ use crate::{
     cache::Cache,
     configuration::Configuration,
     metrics::{ByOutcome, ByTeam, Metrics, Outcome},
-    read::{DataState, ReadError, Reader, explain::Explanation},
+    read::{DataState, ReadError, Reader, UnreadArchive, explain::Explanation},
     read_counts::{ReadCounts, is_search},
     visible::Visible,
 };
@@ -102,6 +102,8 @@ pub(crate) struct Answer {
     pub(crate) explanation: Option<Explanation>,
     /// With [`Completeness::Described`], if data is missing: the selected series of which none is.
     pub(crate) complete_series: Option<Vec<Labels>>,
+    /// The subject of one of the warnings, which the pieces of a range query share.
+    unread_archive: Option<UnreadArchive>,
     /// Whether no data is missing.
     is_complete: bool,
     /// Whether a later answer may have data that this one lacks.

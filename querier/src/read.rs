@@ -40,6 +40,7 @@ use self::{
     archive::Packs, distribute::Distribution, explain::Explanation, fanout::Scope, fetch::Fetch,
 };
 pub(crate) use self::{
+    archive::UnreadArchive,
     completeness::Gap,
     error::{ReadError, Retry},
     fanout::{Answers, Ingesters},

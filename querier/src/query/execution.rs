@@ -91,6 +91,9 @@ impl Execution<'_> {
             ..
         } = self.engine.reader.read(request).await?;
         let fetching = begun.elapsed();
+        let unread_archive = gaps
+            .as_ref()
+            .and_then(|gaps| gaps.unread_archive(&plan.selections));
         let incomplete = gaps.and_then(|gaps| gaps.of(&plan.selections, || self.inputs(plan)));
         // No later query will find what only lost disks had, so rules do not wait for it.
         let complete_series = match (
@@ -143,6 +146,7 @@ impl Execution<'_> {
             memory,
             explanation: query.is_explained.then_some(explanation),
             complete_series,
+            unread_archive,
             is_complete,
             awaits_data,
             sources: sources.filter(|_| !is_small),

@@ -79,8 +79,24 @@ fn divide(plan: &Plan, tiers: &Tiers) -> Vec<Steps> {
 }
 
 impl Answer {
+    /// Extends the warning about an unreadable archive to the `next` steps. A graph of a year would otherwise have one for each piece.
+    fn share_archive_warning(&mut self, next: &mut Self) {
+        let (Some(unread), Some(later)) = (&mut self.unread_archive, &next.unread_archive) else {
+            self.unread_archive = next.unread_archive.take();
+            return;
+        };
+        let before = unread.to_string();
+        unread.missing.extend_to(later.missing);
+        for warning in &mut self.warnings {
+            *warning = warning.replace(&before, &unread.to_string());
+        }
+        next.warnings
+            .retain(|warning| *warning != later.to_string());
+    }
+
     /// Adds the answer for the `next` steps.
-    fn append(&mut self, next: Self, max_samples: usize) -> Result<(), EvalError> {
+    fn append(&mut self, mut next: Self, max_samples: usize) -> Result<(), EvalError> {
+        self.share_archive_warning(&mut next);
         if let (QueryValue::Matrix(series), QueryValue::Matrix(later)) =
             (&mut self.value, next.value)
         {

@@ -29,18 +29,35 @@ pub(crate) struct FromArchive {
     pub(super) is_awaited: bool,
 }
 
+/// The data that an answer lacks because the archive cannot be read. It prints as the warning.
+#[derive(Clone, Debug, thiserror::Error)]
+#[error("{missing} are missing: the archive cannot be read: {failure}")]
+pub(crate) struct UnreadArchive {
+    pub(crate) missing: Missing,
+    failure: String,
+}
+
 impl FromArchive {
-    /// Returns the warning about the data in `range` that only the archive could have.
-    pub(crate) fn warning(&self, range: TimeRange) -> Option<String> {
+    fn missing(&self, range: TimeRange) -> Option<Missing> {
         let lacking = coverage::Missing {
             silent: ShardTimes::new(),
             lost: self.report.lacking.clone(),
         };
-        let missing = Missing::of(&lacking, range)?;
-        Some(match (&self.failure, &self.report.damage[..]) {
-            (Some(failure), _) => {
-                format!("{missing} are missing: the archive cannot be read: {failure}")
-            }
+        Missing::of(&lacking, range)
+    }
+
+    pub(super) fn unread(&self, range: TimeRange) -> Option<UnreadArchive> {
+        Some(UnreadArchive {
+            failure: self.failure.clone()?,
+            missing: self.missing(range)?,
+        })
+    }
+
+    /// Returns the warning about the data in `range` that only the archive could have.
+    pub(crate) fn warning(&self, range: TimeRange) -> Option<String> {
+        let missing = self.missing(range)?;
+        Some(match (self.unread(range), &self.report.damage[..]) {
+            (Some(unread), _) => unread.to_string(),
             (None, "") => {
                 format!("{missing} are missing: they were lost before they reached the archive")
             }

@@ -50,6 +50,11 @@ impl Missing {
             is_lost,
         })
     }
+
+    /// Extends the time to the end of `later`, which lacks the same shards.
+    pub(crate) fn extend_to(&mut self, later: Self) {
+        self.until = later.until;
+    }
 }
 
 impl fmt::Display for Missing {

@@ -8,7 +8,7 @@ use promql::source::Selection;
 use proto::v1;
 
 use super::{
-    Answers, Data,
+    Answers, Data, UnreadArchive,
     archive::FromArchive,
     completeness::{Missing, Needed},
     fanout::LastCatalog,
@@ -58,6 +58,11 @@ impl Incomplete {
 }
 
 impl Gaps {
+    /// Returns what is missing of `selections` because the archive cannot be read.
+    pub(crate) fn unread_archive(&self, selections: &[Selection]) -> Option<UnreadArchive> {
+        self.archive.as_ref()?.unread(range_of(selections)?)
+    }
+
     /// Returns what is missing of `selections`, if anything.
     ///
     /// `inputs` returns the selections of the recording rules whose results they select. Those results are stored completely, but end
