@@ -20,19 +20,21 @@ use serde_json::Value;
 use crate::support::{binary, now};
 
 const DAY: i64 = 86_400;
+/// The day of the tests, 2024-01-10. The date decides which days share a volume, and which share a piece of a query.
+const TODAY: i64 = 19_732 * DAY;
 
 /// A directory with an empty configuration, a bucket, and a clock.
 struct Site {
     dir: tempfile::TempDir,
     clock: ShiftedClock,
-    /// The start of the day on which the test began, in seconds.
+    /// The start of the day on which the test begins, in seconds.
     midnight: i64,
 }
 
 impl Site {
     /// The clock shows `seconds` after midnight.
     async fn at(seconds: i64) -> Self {
-        let (dir, midnight) = (tempfile::tempdir().unwrap(), now() as i64 / DAY * DAY);
+        let (dir, midnight) = (tempfile::tempdir().unwrap(), TODAY);
         fs::write(dir.path().join("prometheus.yml"), "").unwrap();
         fs::create_dir(dir.path().join("bucket")).unwrap();
         let clock = ShiftedClock::new(dir.path(), 0).await.unwrap();
@@ -91,10 +93,11 @@ impl Site {
         files(&self.path("bucket").join(folder))
     }
 
-    /// Makes the bucket say that the objects in `folder` were written `n_days` earlier.
+    /// Makes the bucket say that the objects in `folder` were written `n_days` before midnight.
     fn age(&self, folder: &str, n_days: u64) {
         for object in self.objects(folder) {
-            let written = SystemTime::now() - Duration::from_secs(n_days * DAY as u64);
+            let written = SystemTime::UNIX_EPOCH
+                + Duration::from_secs(self.midnight as u64 - n_days * DAY as u64);
             // The ingester may have deleted it meanwhile.
             let _ = File::open(object).and_then(|file| file.set_modified(written));
         }

@@ -1,5 +1,5 @@
 //! The archives that earlier releases have written answer as they did.
-use std::{fs, path::Path};
+use std::{fs, os::unix::fs::MetadataExt as _, path::Path};
 
 use serde_json::{Map, Value};
 
@@ -16,6 +16,10 @@ test_each_release!("archive.tar.xz", assert_same_answers, {
 /// Asserts that the bucket in `fixture` is intact, and that a reader with an empty disk gets the recorded answers from it.
 async fn assert_same_answers(fixture: &Path) {
     let (site, dir) = (Site::at(0).await, unpack(fixture).await);
+    let recorded_at = fs::metadata(dir.path().join("expected.json"))
+        .unwrap()
+        .mtime();
+    site.set_clock(recorded_at - site.midnight);
     fs::rename(dir.path().join("bucket"), site.path("bucket")).unwrap();
     assert_prints(
         printed(&["archive", "verify", &site.url()]).await,

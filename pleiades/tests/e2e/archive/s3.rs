@@ -9,9 +9,9 @@ use tokio::process::Command;
 use super::{
     DAY, Site,
     history::{assert_same_answers, import},
-    status, until_dropped,
+    status, until_dropped, warning,
 };
-use crate::support::{binary, output};
+use crate::support::{binary, now, output};
 
 const IDENTITIES: &str = r#"{"identities": [
   {"name": "writer", "credentials": [{"accessKey": "writer", "secretKey": "secret"}], "actions": ["Read", "List", "Write"]},
@@ -82,8 +82,8 @@ pub(super) fn pleiades(s3: SocketAddr, key: &str) -> Command {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_cluster_keeps_its_history_in_s3_and_names_what_is_wrong() {
     let mut site = Site::at(0).await;
-    // Signatures need the real clock, by which the history must have ended.
-    site.midnight -= 2 * DAY;
+    // Signatures need the real clock, by which the history must have ended. The layout of volumes repeats every 16 days.
+    site.midnight += (now() as i64 - 2 * DAY - site.midnight).div_euclid(16 * DAY) * 16 * DAY;
     let (server, s3) = seaweed(&site).await;
     for (key, url, advice) in [
         ("reader", "s3://history/a", "cannot write meta/"),
@@ -161,13 +161,11 @@ async fn a_cluster_keeps_its_history_in_s3_and_names_what_is_wrong() {
         .answer(&site.graph("level", 0, 10 * DAY, 3600))
         .await
         .unwrap();
-    // The archive is read in pieces of 16 days, each with its own warning. The date decides whether these ten days lie in one or two.
-    let warnings = answer["warnings"].as_array().unwrap();
-    assert!(matches!(warnings.len(), 1 | 2), "{warnings:?}");
-    for warning in warnings {
-        let text = warning.as_str().unwrap();
-        assert!(text.contains("the archive cannot be read"), "{text}");
-    }
+    // These days lie in two pieces, which share the warning.
+    assert!(
+        warning(&answer).contains("the archive cannot be read"),
+        "{answer}"
+    );
     let recent = site.graph("sum(level)", DAY / 2, DAY, 600);
     assert_eq!(
         api.answer(&recent).await.unwrap(),
