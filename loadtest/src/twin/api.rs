@@ -152,9 +152,14 @@ impl Trial<'_> {
             let Some(difference) = theirs.difference(&ours, is_old) else {
                 continue;
             };
+            let theirs_with_plain_form = match request.with_plain_form() {
+                Some(plain) => Some(Answer::of(peer, &plain).await?),
+                None => None,
+            };
             let case = Case {
                 request: &request,
                 theirs: &theirs,
+                theirs_with_plain_form: theirs_with_plain_form.as_ref(),
                 ours: &ours,
             };
             let entry = match case.name() {

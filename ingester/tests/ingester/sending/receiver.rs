@@ -33,6 +33,8 @@ pub(super) struct Log {
     /// The numbers of floats, histograms and exemplars in each entry that was offered.
     pub(super) entries: Vec<[usize; 3]>,
     pub(super) n_refusals: usize,
+    /// The timestamps of the samples that were refused because of their order.
+    pub(super) out_of_order: Vec<Timestamp>,
     n_busy: usize,
     pub(super) max_busy: usize,
 }
@@ -80,8 +82,10 @@ impl Receiver {
                     if log.ignores_repeats && all.iter().any(|one| one.at == sample.at) {
                         continue;
                     }
-                    is_refused |=
-                        !log.takes_any_order && all.last().is_some_and(|last| last.at >= sample.at);
+                    if !log.takes_any_order && all.last().is_some_and(|last| last.at >= sample.at) {
+                        is_refused = true;
+                        log.out_of_order.push(sample.at);
+                    }
                     all.push(Received {
                         at: sample.at,
                         is_marker: is_stale_nan(sample.value),

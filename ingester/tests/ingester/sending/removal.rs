@@ -69,6 +69,7 @@ async fn rows_after_a_removal_are_copied_whichever_replica_restarts_meanwhile() 
     for (late, stopped) in [(0, 0), (0, 1), (1, 0), (1, 1)] {
         let (mut pair, receiver, target) = start::<2>().await;
         pair[1 - late].discoverer.unassign(&target, Reason::Removed);
+        let removed_at = pair[0].now();
         let n_before = next_row(&pair[late]).await;
         seconds(5).await;
         pair[stopped].stop_ingester().await;
@@ -81,8 +82,20 @@ async fn rows_after_a_removal_are_copied_whichever_replica_restarts_meanwhile() 
         let received = receiver.of("m");
         let seen = Vec::from_iter(received.iter().map(|one| (one.at, one.is_marker)));
         assert!(
-            received.is_sorted_by(|a, b| a.at < b.at) && received.last().unwrap().is_marker,
+            received.last().unwrap().is_marker,
             "late {late}, stopped {stopped} for {downtime} s: {seen:?}"
+        );
+
+        // The punctual replica's marker is refused if the late replica has sent a row of the same slot before it stopped.
+        let first_slot = removed_at..removed_at + target.settings.interval;
+        let refused = receiver.log.lock().out_of_order.clone();
+        assert!(
+            refused.iter().all(|at| first_slot.contains(at)),
+            "removed at {removed_at}: {refused:?}"
+        );
+        assert_eq!(
+            received.iter().filter(|one| one.at <= removed_at).count(),
+            n_before
         );
     }
 }

@@ -12,6 +12,7 @@ use tokio::{
 
 use super::request::Request;
 
+#[derive(Default)]
 pub(super) struct Answer {
     pub(super) status: u16,
     /// The content type without its parameters.

@@ -5,6 +5,8 @@ use super::{answer::Answer, request::Request};
 pub(super) struct Case<'c> {
     pub(super) request: &'c Request,
     pub(super) theirs: &'c Answer,
+    /// What Prometheus answers if the parameters of a multipart form come URL-encoded.
+    pub(super) theirs_with_plain_form: Option<&'c Answer>,
     pub(super) ours: &'c Answer,
 }
 
@@ -28,7 +30,10 @@ const KNOWN: &[(&str, Test)] = &[
         })
     }),
     ("a multipart form", |case| {
-        (case.is_at("/series") || case.is_at("/delete_series")) && case.sends("form-data")
+        (case.is_at("/series") || case.is_at("/delete_series"))
+            && case
+                .theirs_with_plain_form
+                .is_some_and(|theirs| theirs.difference(case.ours, false).is_none())
     }),
     ("a `timeout`", |case| {
         case.ours.text.contains("timed out") && case.theirs.text.contains("deadline exceeded")
@@ -73,8 +78,11 @@ const KNOWN: &[(&str, Test)] = &[
 ];
 
 impl Case<'_> {
-    /// Returns the name of the difference, if it is intended.
+    /// Returns the name of the difference, if it is intended. An internal error never is.
     pub(super) fn name(&self) -> Option<&'static str> {
+        if self.ours.status == 500 || self.ours.text.contains("unexpected error") {
+            return None;
+        }
         KNOWN
             .iter()
             .find(|(_, test)| test(self))
@@ -104,6 +112,36 @@ impl Case<'_> {
 
 #[cfg(test)]
 mod tests {
+    use super::*;
+
+    #[test]
+    fn a_multipart_form_must_get_the_answer_of_a_plain_form() {
+        let mut requests =
+            (0..).map(|seed| Request::draw(seed, model::Timestamp::default(), false));
+        let request = requests.find(|one| {
+            one.target == "/api/v1/admin/tsdb/delete_series" && one.with_plain_form().is_some()
+        });
+        let answer = |status| {
+            let mut answer = Answer::default();
+            answer.status = status;
+            answer
+        };
+        for (status, name) in [
+            (204, Some("a multipart form")),
+            (500, None),
+            (503, None),
+            (200, None),
+        ] {
+            let case = Case {
+                request: request.as_ref().unwrap(),
+                theirs: &answer(400),
+                theirs_with_plain_form: Some(&answer(204)),
+                ours: &answer(status),
+            };
+            assert_eq!(case.name(), name, "{status}");
+        }
+    }
+
     #[test]
     fn each_is_documented() {
         let path = concat!(
@@ -111,7 +149,7 @@ mod tests {
             "/../docs/reference/differences.md"
         );
         let page = std::fs::read_to_string(path).unwrap();
-        for (name, _) in super::KNOWN {
+        for (name, _) in KNOWN {
             assert!(page.contains(&format!("\n| {name}")), "{name}");
         }
     }

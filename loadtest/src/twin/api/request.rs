@@ -30,6 +30,7 @@ const HEADERS: [&str; 11] = [
 
 type Pairs = Vec<(&'static str, String)>;
 
+#[derive(Clone)]
 pub(super) struct Request {
     pub(super) route: Route,
     pub(super) method: &'static str,
@@ -39,6 +40,8 @@ pub(super) struct Request {
     headers: Vec<String>,
     pub(super) body: Vec<u8>,
     is_chunked: bool,
+    /// The parameters of a multipart body, URL-encoded.
+    plain_form: Option<String>,
 }
 
 fn pick<T: Copy>(rng: &mut Rng, all: &[T]) -> T {
@@ -81,6 +84,7 @@ impl Request {
             headers,
             body: Vec::new(),
             is_chunked,
+            plain_form: None,
         };
         if route.methods == "POST" {
             request.add_message(rng, seed, now, is_old);
@@ -89,6 +93,17 @@ impl Request {
             request.add_parameters(rng, &pairs);
         }
         request
+    }
+
+    /// Returns the same request with a URL-encoded form, if it has a multipart form.
+    pub(super) fn with_plain_form(&self) -> Option<Self> {
+        let mut plain = self.clone();
+        plain.body = plain.plain_form.take()?.into();
+        plain
+            .headers
+            .retain(|line| !line.starts_with("Content-Type"));
+        plain.headers.push(format!("Content-Type: {FORM}"));
+        Some(plain)
     }
 
     fn add_parameters(&mut self, rng: &mut Rng, pairs: &[(&str, String)]) {
@@ -108,6 +123,8 @@ impl Request {
                     "--cut\r\nContent-Disposition: form-data; name=\"{name}\"\r\n\r\n{value}\r\n"
                 )
             };
+            let mut plain = form_urlencoded::Serializer::new(String::new());
+            self.plain_form = Some(plain.extend_pairs(in_body).finish());
             self.body = (String::from_iter(in_body.iter().map(part)) + "--cut--\r\n").into();
             self.headers
                 .push("Content-Type: multipart/form-data; boundary=cut".to_owned());
