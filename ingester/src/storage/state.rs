@@ -139,9 +139,19 @@ impl StateStore {
         Ok((Self { store }, saved))
     }
 
-    /// Saves the node's number.
+    /// Saves the node's number durably. A disk that forgets it in a power failure would count as lost.
     pub(crate) fn save_node(&self, node: NodeId) -> Result<(), StoreError> {
-        self.put(NODE, u64::from(node.0).to_be_bytes().to_vec())
+        let number = u64::from(node.0).to_be_bytes();
+        if self
+            .store
+            .get(FAMILY, NODE)?
+            .is_some_and(|saved| saved == number)
+        {
+            return Ok(());
+        }
+        let mut batch = Batch::new();
+        batch.put(FAMILY, NODE, number);
+        self.store.write_synced(batch)
     }
 
     /// Saves a new version of `disk` durably and returns it. Versions are times, so that those of two copies differ.
