@@ -141,6 +141,7 @@ pub fn run(
         let node = Arc::new(Node::new(
             components,
             cluster,
+            settings.member.identity.id.clone(),
             saved.disk.node,
             saved.epoch,
             saved.checkpoint.watermark,

@@ -21,6 +21,8 @@ pub(crate) struct Node {
     /// The states of the cluster whose deletions are applied.
     pub(crate) cluster: watch::Receiver<Arc<Cluster>>,
     pub(crate) started_at: Timestamp,
+    /// The value of `--id`.
+    name: String,
     /// The number of this ingester; 0 before it first joins the cluster.
     id: AtomicU32,
     /// The newest epoch that the previous process knew.
@@ -32,6 +34,7 @@ impl Node {
     pub(crate) fn new(
         components: Components,
         cluster: watch::Receiver<Arc<Cluster>>,
+        name: String,
         id: NodeId,
         saved_epoch: u64,
         last_seen: Timestamp,
@@ -41,6 +44,7 @@ impl Node {
             steadiness: Mutex::new(Steadiness::new(last_seen, components.clock.now())),
             components,
             cluster,
+            name,
             id: AtomicU32::new(id.0),
             saved_epoch,
         }
@@ -48,6 +52,14 @@ impl Node {
 
     pub(crate) fn now(&self) -> Timestamp {
         self.components.clock.now()
+    }
+
+    /// Returns true if `cluster` has this ingester under `number`. A number from discoverers that had lost their state may belong to
+    /// another ingester once that state is restored, until this one has joined again.
+    pub(crate) fn is_member_as(&self, number: NodeId, cluster: &Cluster) -> bool {
+        cluster
+            .member(number)
+            .is_some_and(|member| member.id == self.name)
     }
 
     pub(crate) fn offload(&self) -> Offload {

@@ -100,7 +100,10 @@ async fn plan(endpoint: &Endpoint, view: &mut View) -> Option<Plan> {
     let has_metadata = endpoint.settings.remote.message == Version::V2;
     let reports = Peers(queue).reports(view, has_metadata).await;
     let cluster = Arc::clone(&queue.host.node.cluster.borrow());
-    cluster.member(view.me).and(reports.get(&view.me))?;
+    if !queue.host.node.is_member_as(view.me, &cluster) || !reports.contains_key(&view.me) {
+        return None;
+    }
+
     let others = Peers(queue).others();
     view.update(reports, &others, &cluster.replicas, Instant::now().into());
     view.lifetimes = cluster.lifetimes.to_vec();
