@@ -190,8 +190,17 @@ OF_RULER = {
 OF_ARCHIVE = {
     "unchecked-pack": ("archive", instead("ingester/src/archive/inputs.rs", "self.packs.is_empty()", "true", "if {}")),
 }
+OF_DISK = {
+    "unsynced-number": (
+        "power-failure-after-join",
+        instead("ingester/src/storage/state.rs", "batch.put(FAMILY, NODE, number)", "return self.put(NODE, number.to_vec())"),
+    ),
+}
 OF_NETWORK = {
     "only-names": ("late-names", skip("crates/cluster/src/watch.rs", "channels.set_ips(reported.ips())")),
+    "any-callee": ("discoverer-swaps-ip", instead("crates/runtime/src/callee.rs", "self == member", "true")),
+    "keep-connection": ("discoverer-swaps-ip", never("crates/runtime/src/channel/route.rs", "is_misdirected")),
+    "keep-follower": ("discoverers-swap-ips", skip("crates/cluster/src/discoverers.rs", "self.channels.reconnect(&address)")),
 }
 # Each name begins with the point of the promise that it breaks. The fifth allows leaving out a removed target's last rows, but not its end.
 DECIDE = "ingester/src/forward/decide"
@@ -202,6 +211,15 @@ OF_SENDING = {
     "1-no-types": ("sending", never("ingester/src/forward/queue/origins.rs", "request.wants_metadata")),
     "1-no-exemplars": ("sending", instead(f"{DECIDE}/scraped.rs", "one.key.at < progress.next", "false")),
     "1-other-values": ("sending", instead(f"{DECIDE}/pushed.rs", "Sample { at, value }", "Sample { at, value: value + 1.0 }")),
+    "1-any-number": ("join-without-state", instead("ingester/src/node.rs", "member.id == self.name", "true")),
+    "1-two-values": (
+        "calm-sending",
+        instead(
+            f"{DECIDE}/scraped.rs",
+            "points.push(Point::new(number, row, index, sample))",
+            "points.extend([sample, Sample { value: 7.0, ..sample }].map(|one| Point::new(number, row, index, one)))",
+        ),
+    ),
     "2-all-wait": ("sending", instead(f"{DECIDE}/plan.rs", "end.unwrap_or(now - NOTICE)", "end.unwrap_or(watermark)")),
     "3-no-bundles": ("sending", instead(f"{DECIDE}/cursor.rs", "plan.bundles.pop()", "None")),
     "3-no-wait": ("sending", instead(f"{DECIDE}/cursor.rs", "cursor.until.min(window.complete)", "cursor.until", "{};")),
@@ -213,7 +231,7 @@ OF_SENDING = {
 OF_EXEMPLARS = {
     "exemplars-stay": ("shrinking", instead("ingester/src/replication/exemplars.rs", "page.last()", "None")),
 }
-MUTATIONS = OF_PROTOCOL | OF_RULER | OF_ARCHIVE | OF_NETWORK | OF_SENDING | OF_EXEMPLARS
+MUTATIONS = OF_PROTOCOL | OF_RULER | OF_ARCHIVE | OF_DISK | OF_NETWORK | OF_SENDING | OF_EXEMPLARS
 
 
 def mutated_sources():

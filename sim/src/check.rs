@@ -16,7 +16,7 @@ use std::{collections::BTreeMap, time::Duration};
 
 use self::scrapes::TargetHistory;
 pub use self::verdict::Verdict;
-pub(crate) use self::{alerts::earliest_end, outages::Outages};
+pub(crate) use self::{alerts::earliest_end, outages::Outages, verdict::Demand};
 use crate::{
     exporter::Scrape,
     faults::{Fault, Kind},

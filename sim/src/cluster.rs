@@ -111,7 +111,7 @@ pub(crate) struct Cluster {
     now: Duration,
     /// Whether the ingesters are in different zones.
     pub(crate) has_zones: bool,
-    /// Whether ingesters and rulers get a new IP address at each start, and advertise it.
+    /// Whether members get another IP address at each start. All but the discoverers advertise it.
     has_ips: bool,
     machines: BTreeMap<Host, Machine>,
 }
@@ -214,8 +214,7 @@ impl Cluster {
 
     /// Adds a host and starts its process.
     pub(crate) fn boot(&mut self, host: Host) {
-        let is_exact = matches!(host, Host::Exporter | Host::User);
-        let limit = if is_exact { 0 } else { MAX_SKEW };
+        let limit = if host.is_member() { MAX_SKEW } else { 0 };
         let skew = self.rng.u64(0..=2 * limit) as i64 - limit as i64;
         let machine = Machine {
             process: None,
@@ -240,6 +239,7 @@ impl Cluster {
     /// Starts the process of `host` unless it runs.
     pub(crate) fn restart(&mut self, host: Host) {
         let (seed, is_restart) = (self.rng.u64(..), !self.now.is_zero());
+        let stopped = self.stopped();
         let machine = self.machines.get_mut(&host);
         let Some(machine) = machine.filter(|m| m.process.is_none() || m.stop.is_cancelled()) else {
             return;
@@ -261,8 +261,8 @@ impl Cluster {
         let store: Arc<dyn Store> = Arc::new(machine.store.clone());
         let now = EPOCH + Millis::from(self.now) + machine.skew;
         let network = self.network.of(host);
-        if self.has_ips && matches!(host, Host::Ingester(_) | Host::Ruler(_)) {
-            machine.flags.ip = Some(self.network.renumber(host));
+        if self.has_ips && host.is_member() {
+            machine.flags.ip = Some(self.network.renumber(host, &stopped));
         }
         let (flags, error) = (machine.flags, Arc::clone(&machine.clock_error));
         let main: Main = match (host, self.workload.clone()) {
@@ -291,6 +291,14 @@ impl Cluster {
         };
         self.trace.enter(self.now, Some(host));
         machine.process = Some(Process::start(seed, main));
+    }
+
+    /// Returns the hosts whose pods are gone. A pod on a machine without power keeps its address.
+    fn stopped(&self) -> Vec<Host> {
+        let machines = self.machines.iter();
+        let stopped =
+            machines.filter(|(_, machine)| machine.process.is_none() && machine.has_power);
+        stopped.map(|(host, _)| *host).collect()
     }
 
     /// Kills the process of `host`. Its operating system closes the connections.
@@ -420,6 +428,7 @@ async fn run_role(
         }
         _ => {
             let mut settings = querier_settings(host);
+            settings.member.identity.grpc_ip = flags.ip;
             // Until it restarts, the first querier keeps an old state while it is cut off, which the protocol must tolerate.
             if host == Host::Querier(0) && !is_restart {
                 settings.member.ingesters.clear();

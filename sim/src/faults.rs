@@ -15,6 +15,8 @@ const MAX_FAULTS: u64 = 6;
 const MAX_FAULTS_OF_RULERS: u64 = 2;
 /// One of this number of seeds has a single fault, which must not cause warnings.
 const SINGLE: u64 = 4;
+/// In one of this number of the other seeds with IPs, two members also swap them.
+const SWAPS: usize = 3;
 /// The ranges of the duration of a fault, in milliseconds: not noticed, shorter than a lease, and longer.
 const DURATIONS: [(u64, u64); 3] = [(500, 4_000), (4_000, 10_000), (11_000, 20_000)];
 /// How long samples are pushed late after an ingester got a size limit.
@@ -54,6 +56,8 @@ pub(crate) enum Kind {
     WrongClock(i64),
     /// The process is killed, and starts again at an address that nobody knows. It reaches the others.
     NewAddress,
+    /// The process is killed, and starts again at once with the IP of another victim of that moment. DNS keeps the old IP until the fault ends.
+    SwappedIp,
     /// The process is killed, and starts again with history that was imported into its disk.
     OfflineImport,
     /// All discoverers lose their disks, and return with empty ones.
@@ -113,6 +117,7 @@ impl Kind {
             || matches!(
                 self,
                 Kill | Self::OfflineImport
+                    | Self::SwappedIp
                     | Self::WrongClock(_)
                     | PowerFailure
                     | LostDisk
@@ -176,8 +181,40 @@ pub(crate) fn faults(seed: u64) -> Vec<Fault> {
     faults.extend(companions);
     let n_of_rulers = rng.u64(0..=MAX_FAULTS_OF_RULERS);
     faults.extend((0..n_of_rulers).map(|_| fault_of_ruler(&mut rng)));
+    if n_faults > 1 && has_ips(seed, &faults) && rng.usize(..SWAPS) == 0 {
+        faults.extend(swap(&mut rng));
+    }
     faults.sort_by_key(|fault| fault.from);
     faults
+}
+
+/// Returns true if the members of a run advertise IPs, as in Kubernetes. In one of five seeds they have only names, as on plain machines.
+pub(crate) fn has_ips(seed: u64, faults: &[Fault]) -> bool {
+    let needs_ips = |fault: &Fault| matches!(fault.kind, Kind::LateNames(_) | Kind::SwappedIp);
+    seed % 5 != 3 || faults.iter().any(needs_ips)
+}
+
+/// Returns the faults of two members that take each other's IPs.
+fn swap(rng: &mut Rng) -> [Fault; 2] {
+    use Victim::{Discoverer, Ingester, Ruler};
+    let mut victims = [
+        Discoverer(0),
+        Discoverer(1),
+        Discoverer(2),
+        Ingester(0),
+        Ingester(1),
+        Ruler(0),
+        Ruler(1),
+    ];
+    rng.shuffle(&mut victims);
+    let first = one_of(rng, victims[0], &[Kind::SwappedIp]);
+    [
+        first,
+        Fault {
+            victim: victims[1],
+            ..first
+        },
+    ]
 }
 
 /// Returns what has to happen besides `faults`, so that they have an effect.
@@ -320,7 +357,15 @@ mod tests {
         let runs: Vec<Vec<Fault>> = (0..100).map(faults).collect();
         let all = || runs.iter().flatten();
         use Kind::*;
-        let of_hosts = [LostDisk, FailingDisk, Pause, Stop, ZoneChange, SizeLimit];
+        let of_hosts = [
+            LostDisk,
+            FailingDisk,
+            Pause,
+            Stop,
+            ZoneChange,
+            SizeLimit,
+            SwappedIp,
+        ];
         let of_cluster = [Join, Leave, RemovedTargets, RivalPushes, LostDiscoverers];
         for kind in of_hosts.into_iter().chain(of_cluster) {
             assert!(all().any(|fault| fault.kind == kind), "{kind:?}");

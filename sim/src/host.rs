@@ -22,6 +22,11 @@ pub(crate) enum Host {
 }
 
 impl Host {
+    /// Returns true if the host runs a role of Pleiades.
+    pub(crate) fn is_member(self) -> bool {
+        !matches!(self, Self::Exporter | Self::User)
+    }
+
     /// Returns the number of the zone of an ingester, in the runs that have zones.
     pub(crate) fn zone(self) -> Option<usize> {
         match self {

@@ -15,6 +15,7 @@
 //! [`run_archive`] is a second kind of run, in which an operator has accidents with an archive over several days.
 //! [`run_teams`] is a third, for the limits of series that ingesters enforce together.
 //! [`run_sending`] has the faults of the first kind, and a receiver of remote write as its oracle.
+//! [`KNOWN_FAULTS`] lists what these runs find and is not fixed yet.
 //!
 //! # Replay
 //!
@@ -38,6 +39,7 @@ mod exporter;
 mod faults;
 mod history;
 mod host;
+mod known;
 mod network;
 mod notification;
 mod process;
@@ -50,9 +52,10 @@ mod user;
 
 pub use self::{
     archive::run_archive,
-    sending::{run_sending, run_shrinking},
+    sending::{SENDING_SCENARIOS, run_sending},
     teams::run_teams,
 };
 pub use check::Verdict;
+pub use known::{KNOWN_FAULTS, KnownFault};
 pub use run::{Outcome, run};
 pub use scenarios::{SCENARIOS, Scenario};

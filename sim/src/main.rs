@@ -3,40 +3,55 @@
 
 use std::{env, process::ExitCode};
 
-use sim::SCENARIOS;
+use sim::{Outcome, SCENARIOS, SENDING_SCENARIOS, Scenario};
+
+/// Returns `None` if no kind of run and no scenario has that `name`.
+fn simulate(seed: u64, name: Option<&str>) -> Option<Outcome> {
+    let named = |all: &'static [Scenario]| all.iter().find(|scenario| Some(scenario.name) == name);
+    Some(match name {
+        None => sim::run(seed, None),
+        Some("archive") => sim::run_archive(seed),
+        Some("sending") => sim::run_sending(seed, None),
+        Some("teams") => sim::run_teams(seed),
+        Some(_) => match named(SENDING_SCENARIOS) {
+            Some(scenario) => sim::run_sending(seed, Some(scenario)),
+            None => sim::run(seed, Some(named(SCENARIOS)?)),
+        },
+    })
+}
 
 fn main() -> ExitCode {
+    env::set_current_dir(env!("CARGO_MANIFEST_DIR")).expect("the checkout of this build exists");
     let seed = env::args().nth(1).and_then(|seed| seed.parse().ok());
     let name = env::args().nth(2);
-    let scenario = SCENARIOS.iter().find(|s| Some(s.name) == name.as_deref());
-    let other_kind: Option<fn(u64) -> sim::Outcome> = match name.as_deref() {
-        Some("archive") => Some(sim::run_archive),
-        Some("sending") => Some(sim::run_sending),
-        Some("shrinking") => Some(sim::run_shrinking),
-        Some("teams") => Some(sim::run_teams),
-        _ => None,
-    };
-    let Some(seed) = seed.filter(|_| other_kind.is_some() || name.is_some() == scenario.is_some())
-    else {
-        let names: Vec<_> = SCENARIOS.iter().map(|scenario| scenario.name).collect();
-        println!(
-            "usage: sim SEED [SCENARIO]\nscenarios: archive sending shrinking teams {}",
-            names.join(" ")
-        );
+    let Some(outcome) = seed.and_then(|seed| simulate(seed, name.as_deref())) else {
+        let scenarios = SENDING_SCENARIOS.iter().chain(SCENARIOS);
+        let names: Vec<_> = scenarios.map(|scenario| scenario.name).collect();
+        println!("usage: sim SEED [archive | sending | teams | SCENARIO]");
+        println!("scenarios: {}", names.join(" "));
         return ExitCode::from(2);
     };
-    env::set_current_dir(env!("CARGO_MANIFEST_DIR")).expect("the checkout of this build exists");
-    let outcome = other_kind.map_or_else(|| sim::run(seed, scenario), |run| run(seed));
+
     for line in &outcome.lines {
         println!("{line}");
     }
-    println!("seed {seed}: {}", outcome.faults.join(", "));
+    println!("seed {}: {}", outcome.seed, outcome.faults.join(", "));
     println!(
         "{} queries, {} without a complete answer; {} events, digest {:016x}",
         outcome.n_queries, outcome.n_incomplete, outcome.n_events, outcome.digest
     );
     for verdict in &outcome.verdicts {
         println!("checked {verdict}");
+    }
+    for (fault, violation) in outcome
+        .verdicts
+        .iter()
+        .flat_map(|verdict| &verdict.known_faults)
+    {
+        println!(
+            "known fault {}: {violation}\n  {}",
+            fault.name, fault.effect
+        );
     }
     for violation in &outcome.violations {
         println!("violation: {violation}");

@@ -176,11 +176,16 @@ impl Network {
         self.0.lock().hidden = host;
     }
 
-    /// Gives `host` a new IP address, as a new pod gets one. Nobody answers at the old one.
-    pub(crate) fn renumber(&self, host: Host) -> IpAddr {
+    /// Gives `host` another IP address, as a new pod gets one. It may be that of a `stopped` host.
+    pub(crate) fn renumber(&self, host: Host, stopped: &[Host]) -> IpAddr {
         let mut state = self.0.lock();
         let now = state.now;
-        state.dns.renumber(host, now)
+        state.dns.renumber(host, stopped, now)
+    }
+
+    /// See [`Dns::freeze`].
+    pub(crate) fn freeze_name(&self, host: Host, is_frozen: bool) {
+        self.0.lock().dns.freeze(host, is_frozen);
     }
 
     /// Makes DNS learn later addresses after `shortest` to 30 seconds. `None` ends that.

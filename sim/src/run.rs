@@ -10,7 +10,7 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use crate::{
     check::{Disturbance, Evidence, Outages, Verdict, earliest_end},
     cluster::{Cluster, EPOCH, Flags, N_DISCOVERERS, REPLICATION_FACTOR, Workload},
-    faults::{Fault, Kind, Signal, Victim, faults, single},
+    faults::{Fault, Kind, Signal, Victim, faults, has_ips, single},
     history,
     host::Host,
     network::{Partition, Scope},
@@ -85,14 +85,12 @@ pub fn run(seed: u64, scenario: Option<&Scenario>) -> Outcome {
     let subscriber = tracing_subscriber::registry().with(trace.clone());
     let faults = scenario.map_or_else(|| faults(seed), |scenario| scenario.faults.to_vec());
     let has_zones = seed % 3 == 1 || faults.iter().any(|fault| fault.kind == Kind::ZoneChange);
-    let has_ips = (faults.iter()).any(|fault| matches!(fault.kind, Kind::LateNames(_)))
-        || scenario.is_some_and(|scenario| scenario.name == "size-limit");
     let user = User::default();
     let ended = tracing::subscriber::with_default(subscriber, || {
         let cluster = Cluster::start(
             seed,
             has_zones,
-            has_ips,
+            has_ips(seed, &faults),
             &trace,
             user.clone(),
             Workload::Fleet,
@@ -138,6 +136,8 @@ pub(crate) struct Run {
     waiting: Vec<Fault>,
     /// The faults that have started and not ended, with the hosts of their victims.
     active: Vec<(Fault, Host)>,
+    /// The victims of [`Kind::SwappedIp`], which start again when all of them are down.
+    swapping: Vec<Host>,
     rollout: Option<Rollout>,
     /// The stops of all rolling restarts so far.
     pub(crate) restarts: Vec<Fault>,
@@ -166,6 +166,7 @@ impl Run {
             user: user.clone(),
             waiting: faults.to_vec(),
             active: Vec::new(),
+            swapping: Vec::new(),
             rollout: None,
             restarts: Vec::new(),
             disturbances: Vec::new(),
@@ -191,6 +192,9 @@ impl Run {
             while let Some(index) = self.waiting.iter().position(|fault| fault.from <= now) {
                 let fault = self.waiting.remove(index);
                 self.start(fault);
+            }
+            while let Some(host) = self.swapping.pop() {
+                self.cluster.restart(host);
             }
             self.tick()?;
         }
@@ -326,6 +330,11 @@ impl Run {
             Kind::WrongClock(hours) => {
                 cluster.set_clock_error(host, Millis::from_seconds(hours * 3600))
             }
+            Kind::SwappedIp => {
+                cluster.kill(host);
+                cluster.network().freeze_name(host, true);
+                self.swapping.push(host);
+            }
             Kind::NewAddress => {
                 cluster.kill(host);
                 cluster.network().hide(Some(host));
@@ -409,6 +418,7 @@ impl Run {
             Kind::RivalPushes => self.user.with(|seen| seen.orders.push_rivals = false),
             Kind::FullDisk | Kind::FailingDisk => self.set_disk(host, kind, false),
             Kind::WrongClock(_) => self.cluster.set_clock_error(host, Millis::ZERO),
+            Kind::SwappedIp => self.cluster.network().freeze_name(host, false),
             Kind::NewAddress => self.cluster.network().hide(None),
             Kind::RestartOnFullDisk => self.set_disk(host, Kind::FullDisk, false),
             Kind::LateNames(_) => self.cluster.network().delay_names(None),

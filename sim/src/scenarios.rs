@@ -44,6 +44,22 @@ pub const SCENARIOS: &[Scenario] = &[
         during(19, 60, Cluster, LateNames(30)),
         during(25, 27, Cluster, RollingRestart(Signal::Terminate)),
     ]),
+    // After each swap, another member fails, so that the cluster depends on the swapped ones.
+    scenario("discoverer-swaps-ip", &[
+        during(18, 28, Discoverer(0), SwappedIp),
+        during(18, 28, Ruler(0), SwappedIp),
+        during(36, 66, Discoverer(1), Kill),
+    ]),
+    scenario("discoverers-swap-ips", &[
+        during(18, 28, Discoverer(0), SwappedIp),
+        during(18, 28, Discoverer(1), SwappedIp),
+        during(36, 76, Discoverer(2), Kill),
+    ]),
+    scenario("ingester-swaps-ip", &[
+        during(20, 50, Ingester(0), SwappedIp),
+        during(20, 50, Querier(1), SwappedIp),
+        during(20, 26, Leader, Kill),
+    ]),
     scenario("unreachable-targets", &[during(18, 60, Ingester(0), Partition(Scope::Targets))]),
     scenario("slow-targets", &[during(14, 60, Ingester(0), SlowTargets)]),
     scenario("rolling-restart", &[during(25, 38, Cluster, RollingRestart(Signal::Kill))]),
@@ -214,6 +230,12 @@ pub const SCENARIOS: &[Scenario] = &[
         during(26, 28, Ingester(2), Kill),
         during(32, 34, Ingester(0), Kill),
     ]),
+    // The new ingester loses its power before its first periodic sync.
+    scenario("power-failure-after-join", &[
+        at(29, Join),
+        Fault { from: Duration::from_millis(29_400), ..during(29, 45, Ingester(3), PowerFailure) },
+        during(31, 35, Ingester(2), Kill),
+    ]),
     scenario("two-lost-disks", &[
         during(17, 45, Querier(0), CUT_OFF),
         during(18, 20, Ingester(0), LostDisk),
@@ -298,7 +320,7 @@ pub const SCENARIOS: &[Scenario] = &[
     ]),
 ];
 
-const fn scenario(name: &'static str, faults: &'static [Fault]) -> Scenario {
+pub(crate) const fn scenario(name: &'static str, faults: &'static [Fault]) -> Scenario {
     Scenario { name, faults }
 }
 
@@ -313,6 +335,6 @@ pub(crate) const fn during(from: u64, to: u64, victim: Victim, kind: Kind) -> Fa
 }
 
 /// Returns a change at a second of the run.
-const fn at(second: u64, kind: Kind) -> Fault {
+pub(crate) const fn at(second: u64, kind: Kind) -> Fault {
     during(second, second, Cluster, kind)
 }

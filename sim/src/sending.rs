@@ -3,12 +3,11 @@
 //! A strict receiver records what it is offered. In the end, `checks` compares that with what the cluster has stored, by the promise in
 //! `docs/guides/remote-write.md`.
 mod checks;
+mod circumstances;
 mod pushes;
 mod receiver;
 mod targets;
 mod world;
-
-use std::time::Duration;
 
 use tracing_subscriber::layer::SubscriberExt as _;
 
@@ -16,38 +15,64 @@ pub(crate) use self::world::World;
 use crate::{
     Outcome,
     cluster::{Cluster, Workload},
-    faults::{Fault, Kind, Victim, faults},
+    faults::{
+        Fault, Kind,
+        Victim::{self, Ingester},
+        faults, has_ips,
+    },
     run::Run,
+    scenarios::{Scenario, at, during, scenario},
     trace::Trace,
     user::{User, millis},
 };
 
-/// One of this number of seeds has [`long_silence`] as its faults.
+/// One of this number of seeds has [`LONG_SILENCE`] as its faults.
 const LONG: u64 = 20;
 
-/// Runs the faults of `seed` on a cluster that sends. It changes the directory of the process.
-pub fn run_sending(seed: u64) -> Outcome {
-    if seed % LONG == 7 {
-        run(seed, &long_silence())
-    } else {
-        run(seed, &faults(seed))
-    }
-}
+/// Takes away both copies of some samples for so long that later samples go first.
+const LONG_SILENCE: &[Fault] = &[
+    during(24, 170, Ingester(0), Kind::Kill),
+    during(30, 170, Ingester(1), Kind::Kill),
+];
 
-/// Like [`run_sending`], but three ingesters join, and later leave together with all copies of some targets.
-pub fn run_shrinking(seed: u64) -> Outcome {
-    let change = |(second, kind)| Fault {
-        from: Duration::from_secs(second),
-        to: Duration::from_secs(second),
-        victim: Victim::Cluster,
-        kind,
-    };
-    run(
-        seed,
-        [[(18, Kind::Join); 3], [(50, Kind::Leave); 3]]
-            .map(|all| all.map(change))
-            .as_flattened(),
-    )
+/// The scenarios for [`run_sending`].
+#[rustfmt::skip]
+pub const SENDING_SCENARIOS: &[Scenario] = &[
+    scenario("calm-sending", &[]),
+    // Three ingesters leave together with all copies of some targets.
+    scenario("shrinking", &[
+        at(18, Kind::Join), at(18, Kind::Join), at(18, Kind::Join),
+        at(50, Kind::Leave), at(50, Kind::Leave), at(50, Kind::Leave),
+    ]),
+    scenario("replaced-disks", &[
+        during(25, 27, Ingester(0), Kind::LostDisk),
+        during(65, 67, Ingester(1), Kind::LostDisk),
+    ]),
+    // Nobody can stand in, so pushes fail after one replica has stored them.
+    scenario("stop-without-leader", &[
+        during(22, 46, Victim::Discoverer(0), Kind::Kill),
+        during(22, 46, Victim::Discoverer(1), Kind::Kill),
+        during(23, 36, Ingester(0), Kind::Stop),
+    ]),
+    // The ingester scrapes again before it can write the further timestamps of its pages.
+    scenario("start-without-leader", &[
+        during(27, 34, Ingester(0), Kind::Stop),
+        during(28, 43, Victim::Cluster, Kind::LostDiscoverers),
+    ]),
+    // The new ingester may get the number that another one has in the restored state.
+    scenario("join-without-state", &[
+        during(22, 24, Victim::Cluster, Kind::LostDiscoverers),
+        at(23, Kind::Join),
+    ]),
+];
+
+/// Runs the faults of `scenario`, or else random ones, on a cluster that sends. It changes the directory of the process.
+pub fn run_sending(seed: u64, scenario: Option<&Scenario>) -> Outcome {
+    match scenario {
+        Some(scenario) => run(seed, scenario.faults),
+        None if seed % LONG == 7 => run(seed, LONG_SILENCE),
+        None => run(seed, &faults(seed)),
+    }
 }
 
 fn run(seed: u64, faults: &[Fault]) -> Outcome {
@@ -61,7 +86,14 @@ fn run(seed: u64, faults: &[Fault]) -> Outcome {
         world.write_configuration(0);
         let user = User::default();
         let workload = Workload::Sending(world.clone());
-        let cluster = Cluster::start(seed, seed % 3 == 1, false, &trace, user.clone(), workload);
+        let cluster = Cluster::start(
+            seed,
+            seed % 3 == 1,
+            has_ips(seed, faults),
+            &trace,
+            user.clone(),
+            workload,
+        );
         let mut run = Run::new(cluster, &user, faults);
         run.inject_faults()?;
         world.state().faults_end = Some(millis(run.cluster.now()));
@@ -72,21 +104,11 @@ fn run(seed: u64, faults: &[Fault]) -> Outcome {
             }
         };
         let all = [faults, &run.restarts].concat();
-        let excuses = checks::Excuses::new(&all, &run.cluster.cut_stops, &world.state());
-        Ok(checks::verdicts(&world.state(), &findings, &excuses))
+        let circumstances =
+            circumstances::Circumstances::new(&all, &run.cluster.cut_stops, &world.state());
+        Ok(checks::verdicts(&world.state(), &findings, &circumstances))
     });
     let events = faults.iter().map(ToString::to_string);
     let events = events.chain([world.state().to_string()]).collect();
     Outcome::new(seed, &trace, events, ended)
-}
-
-/// Takes away both copies of some samples for so long that later samples go first.
-fn long_silence() -> Vec<Fault> {
-    let kill = |index, from| Fault {
-        from: Duration::from_secs(from),
-        to: Duration::from_secs(170),
-        victim: Victim::Ingester(index),
-        kind: Kind::Kill,
-    };
-    vec![kill(0, 24), kill(1, 30)]
 }

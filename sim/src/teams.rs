@@ -17,12 +17,14 @@ use crate::{
     cluster::{Cluster, N_DISCOVERERS, N_INGESTERS},
     host::Host,
     trace::Trace,
-    user::User,
+    user::{User, millis},
 };
 
 const TICK: Duration = Duration::from_millis(10);
 const N_ACTIONS: usize = 7;
 const MAX_INGESTERS: usize = 6;
+/// The milliseconds until copied series no longer count as active.
+const RECOUNT: i64 = 15_000;
 /// How long an action may wait for the cluster.
 const TIMEOUT_SECONDS: u64 = 180;
 
@@ -94,8 +96,23 @@ impl Run {
             );
             info!(?action, seconds, "action starts");
             history.push(format!("{action:?} at {} s", self.cluster.now().as_secs()));
+            let began = millis(self.cluster.now());
+            if matches!(action, Action::RestartAll) {
+                self.workload
+                    .state()
+                    .circumstances
+                    .first_restart_of_all
+                    .get_or_insert(began);
+            }
             self.act(action, seconds)?;
             self.until_ready()?;
+            if matches!(action, Action::ScaleIn | Action::ScaleOut) {
+                self.workload
+                    .state()
+                    .circumstances
+                    .copying
+                    .push(began..millis(self.cluster.now()) + RECOUNT);
+            }
             self.wait(pause)?;
         }
         self.workload.state().is_over = true;

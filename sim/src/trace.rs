@@ -9,7 +9,8 @@ use xxhash_rust::xxh3::xxh3_64_with_seed;
 use crate::host::Host;
 
 /// The crates whose log events are recorded.
-const MEMBERS: [&str; 7] = [
+const MEMBERS: [&str; 8] = [
+    "cluster",
     "discoverer",
     "ingester",
     "ruler",

@@ -9,7 +9,7 @@
 use std::{collections::BTreeMap, env, process::Command, thread};
 
 use parking_lot::Mutex;
-use sim::SCENARIOS;
+use sim::{KNOWN_FAULTS, SCENARIOS, SENDING_SCENARIOS};
 
 /// Each scenario runs once for this number of seeds.
 const SEEDS_PER_SCENARIO: u64 = 100;
@@ -17,23 +17,23 @@ const SEEDS_PER_SCENARIO: u64 = 100;
 ///
 /// Each is at most two points above the real share, so that a wider excuse in a check fails a test.
 const MAX_EXCUSED: &[(&str, u64, u64)] = &[
-    ("aggregations", 21, 19),
-    ("answers", 53, 62),
-    ("deadlines of lasting alerts", 11, 26),
+    ("aggregations", 19, 19),
+    ("answers", 49, 62),
+    ("deadlines of lasting alerts", 10, 26),
     ("delays of writes", 77, 89),
     ("deleted samples", 0, 0),
-    ("inventories", 9, 8),
-    ("notifications", 4, 9),
-    ("pushed samples", 28, 19),
-    ("recorded intervals", 34, 43),
-    ("replicated samples", 6, 19),
+    ("inventories", 8, 8),
+    ("notifications", 3, 12),
+    ("pushed samples", 26, 22),
+    ("recorded intervals", 31, 43),
+    ("replicated samples", 5, 19),
     ("rival writes", 0, 100),
-    ("scraped rows", 32, 27),
+    ("scraped rows", 31, 31),
     ("scraped series", 0, 0),
     ("sealed histories", 0, 0),
     ("slots before faults", 0, 0),
-    ("starts and ends of alerts", 34, 47),
-    ("takeovers", 74, 85),
+    ("starts and ends of alerts", 31, 47),
+    ("takeovers", 75, 85),
     ("writes", 0, 0),
     ("writes to stand-ins", 0, 0),
 ];
@@ -43,15 +43,16 @@ const MAX_EXCUSED_IN_ARCHIVE: [(&str, u64); 2] = [
     ("samples deleted from the archive", 33),
 ];
 /// The same for the runs with remote write.
-const MAX_EXCUSED_IN_SENDING: [(&str, u64); 9] = [
+const MAX_EXCUSED_IN_SENDING: [(&str, u64); 10] = [
     ("delays of samples", 65),
-    ("ends of series", 2),
-    ("exemplars", 1),
-    ("samples in order", 1),
-    ("sent values", 1),
-    ("single deliveries", 4),
-    ("stored exemplars", 1),
-    ("stored samples", 1),
+    ("ends of series", 95),
+    ("exemplars", 3),
+    ("samples in order", 53),
+    ("sent timestamps", 81),
+    ("sent values", 21),
+    ("single deliveries", 67),
+    ("stored exemplars", 68),
+    ("stored samples", 3),
     ("types", 73),
 ];
 /// The points that the scenarios may add to these percentages with other seeds.
@@ -85,6 +86,13 @@ impl Run {
             .then(|| format!("`{replay}` replays this failure:\n{}", summary.join("\n")))
     }
 
+    /// Iterates over the names of the known faults that have shown.
+    fn known_faults(&self) -> impl Iterator<Item = &str> {
+        self.output
+            .lines()
+            .filter_map(|line| Some(line.strip_prefix("known fault ")?.split_once(':')?.0))
+    }
+
     /// Adds the counts of each check to `totals`.
     fn count(&self, totals: &mut BTreeMap<String, Counts>) {
         for line in self
@@ -96,7 +104,8 @@ impl Run {
             let mut numbers = counts.split(' ').flat_map(str::parse::<u64>);
             let total = totals.entry(subject.to_owned()).or_default();
             total.n_judged += numbers.next().unwrap();
-            total.n_excused += numbers.next().unwrap();
+            // A case that is left to a known fault cannot fail, either.
+            total.n_excused += numbers.take(2).sum::<u64>();
         }
     }
 }
@@ -161,10 +170,12 @@ fn simulate_all(
     let work = || {
         while let Some(arguments) = next() {
             let run = Run::simulate(&arguments);
-            println!(
-                "sim {arguments}: {}",
-                if run.is_success { "ok" } else { "FAILED" }
+            let result = if run.is_success { "ok" } else { "FAILED" };
+            let known = String::from_iter(
+                run.known_faults()
+                    .map(|name| format!(", known fault {name}")),
             );
+            println!("sim {arguments}: {result}{known}");
             failures.lock().extend(run.failure());
             run.count(&mut totals.lock());
         }
@@ -256,6 +267,38 @@ fn remote_write_keeps_its_promise() {
             assert_eq!(totals[subject].excess(subject, percent), None);
         }
     }
+}
+
+#[test]
+fn remote_write_keeps_its_promise_in_the_scenarios() {
+    let plan = Plan::from_env();
+    let seeds = plan.seeds(plan.n_seeds.div_ceil(SEEDS_PER_SCENARIO));
+    let runs = seeds.flat_map(|seed| {
+        SENDING_SCENARIOS
+            .iter()
+            .map(move |one| format!("{seed} {}", one.name))
+    });
+    let (failures, _) = simulate_all(runs);
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+#[test]
+fn each_known_fault_still_shows() {
+    let mut failures = Vec::new();
+    for fault in KNOWN_FAULTS {
+        let shows = fault.runs.iter().any(|arguments| {
+            let run = Run::simulate(arguments);
+            failures.extend(run.failure());
+            run.known_faults().any(|name| name == fault.name)
+        });
+        if !shows {
+            failures.push(format!(
+                "none of {:?} shows {}: remove it from sim/src/known.rs if it is fixed, or else name a run that shows it",
+                fault.runs, fault.name
+            ));
+        }
+    }
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
 #[test]

@@ -98,6 +98,13 @@ impl Outages {
         self.degraded.iter().any(|other| overlap(other, time))
     }
 
+    pub(super) fn has_uncallable_leader(&self, time: &Range<i64>) -> bool {
+        self.faults
+            .iter()
+            .filter_map(uncallable_leader)
+            .any(|other| overlap(&other, time))
+    }
+
     /// Returns true if a query during `time` may go on without an ingester that has lost its lease or has just failed.
     pub(super) fn has_suspect(&self, time: &Range<i64>) -> bool {
         self.suspected.iter().any(|other| overlap(other, time))
@@ -184,9 +191,6 @@ fn silences_ingester(fault: &Fault, faults: &[Fault]) -> bool {
 
 /// Returns the time in which `fault`, which is one of `faults`, may leave holes in the coverage of an ingester.
 fn degradation(fault: &Fault, faults: &[Fault]) -> Option<Range<i64>> {
-    if fault.kind == Kind::NewAddress {
-        return Some(millis(fault.from)..millis(fault.from) + STEP_ASIDE);
-    }
     let degrades = match fault.victim {
         Victim::Ingester(_) => true,
         Victim::Cluster => matches!(
@@ -201,7 +205,18 @@ fn degradation(fault: &Fault, faults: &[Fault]) -> Option<Range<i64>> {
         }),
         Victim::Querier(_) | Victim::Ruler(_) => false,
     };
-    degrades.then(|| time_of(fault, REPAIR))
+    degrades
+        .then(|| time_of(fault, REPAIR))
+        .or_else(|| uncallable_leader(fault))
+}
+
+/// Returns the time in which the victim of `fault` may lead, although nobody can call it.
+fn uncallable_leader(fault: &Fault) -> Option<Range<i64>> {
+    match (fault.kind, fault.victim) {
+        (Kind::NewAddress, _) => Some(millis(fault.from)..millis(fault.from) + STEP_ASIDE),
+        (Kind::SwappedIp, Victim::Discoverer(_)) => Some(downtime(fault)),
+        _ => None,
+    }
 }
 
 #[cfg(test)]

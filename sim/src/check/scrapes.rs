@@ -3,13 +3,14 @@ use std::{collections::BTreeMap, ops::Range, time::Duration};
 
 use model::{GroupKey, Millis};
 
-use super::{Disturbance, Evidence, Verdict};
+use super::{Demand, Disturbance, Evidence, Verdict};
 use crate::{
     client::Answer,
     cluster::{EPOCH, MAX_SKEW},
     exporter::{CLOCK, DERIVED, Scrape, Target, derived},
     faults::Kind,
     host::Host,
+    known::NEW_TARGET_MISSING,
     user::{Inventory, Query, START, millis},
 };
 
@@ -17,7 +18,7 @@ use crate::{
 const SYNC_TIME: Duration = Duration::from_millis(1_500);
 /// The greatest time from the start of a scrape until its request arrives, in milliseconds.
 const MAX_LAG: i64 = 150;
-/// How long an ingester that is cut off may answer without a new target: a known limit of the protocol.
+/// How long an ingester that is cut off may answer without a new target.
 const DISCOVERY_TIME: Duration = Duration::from_secs(12);
 /// For queries, a target begins when its replicas know it, if that takes at most this long.
 const MAX_DISCOVERY_DELAY: Duration = Duration::from_secs(30);
@@ -192,16 +193,16 @@ impl<'a> TargetHistory<'a> {
         } else {
             Duration::ZERO
         };
-        let needed_from = millis(needed_from).max(self.evidence.owed_since(query));
+        let owed_since = self.evidence.owed_since(query);
         let is_due = |(slot, scrape): &(i64, &Scrape)| *slot > millis(START) && scrape.at <= last;
         for _ in self.uncertain.iter().copied().filter(is_due) {
             verdict.excuse();
         }
         for (slot, scrape) in self.stored.iter().copied().filter(is_due) {
-            if may_be_unknown || millis(scrape.at) < needed_from {
-                verdict.excuse();
-                continue;
-            }
+            let demand = Demand::unless(millis(scrape.at) < owed_since).or_known(
+                NEW_TARGET_MISSING,
+                may_be_unknown || scrape.at < needed_from,
+            );
             let is_lost = self
                 .disturbances(scrape.by)
                 .any(|d| d.is_loss && d.from > scrape.at);
@@ -214,7 +215,7 @@ impl<'a> TargetHistory<'a> {
                 }
                 Some(_) => None,
             };
-            verdict.judge(error.map(describe));
+            verdict.judge_by(demand, error.map(describe));
         }
         if self.evidence.single.is_some() && query.is_healed && !may_be_unknown {
             let all = self.slot(millis(first + self.interval))..millis(last);

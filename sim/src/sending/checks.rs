@@ -1,24 +1,21 @@
 //! Judges what the receiver was offered by the five points of the promise. Times are milliseconds since the start of the run.
-use std::{ops::Range, time::Duration};
+#[cfg(test)]
+mod tests;
+
+use std::ops::Range;
 
 use model::is_stale_nan;
 use remote::Version;
 
 use super::{
-    pushes::{RETRY, SHUFFLED},
+    circumstances::{Circumstances, RECOVERY, any_in},
+    pushes::SHUFFLED,
     receiver::Offer,
     targets::{CLOCK, Job, LONGEST_TIMEOUT, MIXED, SHARED},
     world::{DEADLINE, Findings, State},
 };
-use crate::{
-    Verdict,
-    client::Series,
-    faults::{Fault, Kind, Victim},
-    user::millis,
-};
+use crate::{Verdict, check::Demand, client::Series, cluster::MAX_SKEW, known};
 
-/// How long the cluster takes to recover from a fault: a lease, a handover and a repair.
-const RECOVERY: i64 = 25_000;
 /// What "about the deadline" allows: the second in which all samples wait, the clocks, and a round of calls that take up to 40 ms each.
 const ABOUT: i64 = 3500;
 /// "A few seconds": the age of a watermark, and the move of a shard to the holder of its bundle.
@@ -26,74 +23,15 @@ const FEW_SECONDS: i64 = 6000;
 /// The cluster has formed by then.
 const FORMED: i64 = 8000;
 
-/// The times for which the promise makes exceptions.
-pub(super) struct Excuses {
-    /// Crashes and partitions of ingesters, which may repeat samples and change their order.
-    crashes: Vec<Range<i64>>,
-    /// The faults and changes of ingesters, which move shards.
-    moves: Vec<Range<i64>>,
-    /// All faults of members, and all changes of them.
-    faults: Vec<Range<i64>>,
-    outage: Option<Range<i64>>,
-    /// When the last disk was lost, which may have had the only copy of a sent sample.
-    last_loss: Option<i64>,
-    /// Whether a size limit drops the day before the run.
-    has_size_limit: bool,
-}
-
-impl Excuses {
-    pub(super) fn new(all: &[Fault], cut_stops: &[Duration], state: &State) -> Self {
-        let time = |fault: &Fault| millis(fault.from)..millis(fault.to) + RECOVERY;
-        let faults = all.iter().filter(|fault| match fault.kind {
-            Kind::SlowTargets => false,
-            Kind::Join | Kind::Leave | Kind::LostDiscoverers => true,
-            _ => fault.victim != Victim::Cluster,
-        });
-        // An ingester that joins discoverers without disks is a cluster of its own until they are restored.
-        let has_lost_state = all.iter().any(|one| one.kind == Kind::LostDiscoverers);
-        let is_crash = |one: &&Fault| match one.victim {
-            Victim::Ingester(_) => !one.kind.is_graceful(),
-            _ => has_lost_state && one.kind == Kind::Join,
-        };
-        let is_move = |one: &&Fault| {
-            matches!(one.victim, Victim::Ingester(_))
-                || matches!(one.kind, Kind::Join | Kind::Leave)
-        };
-        let cut = cut_stops
-            .iter()
-            .map(|at| millis(*at)..millis(*at) + RECOVERY);
-        Self {
-            crashes: faults
-                .clone()
-                .filter(is_crash)
-                .map(time)
-                .chain(cut)
-                .collect(),
-            moves: faults.clone().filter(is_move).map(time).collect(),
-            has_size_limit: all.iter().any(|one| one.kind == Kind::SizeLimit),
-            last_loss: all
-                .iter()
-                .filter(|one| one.kind == Kind::LostDisk)
-                .map(|one| millis(one.from))
-                .max(),
-            faults: faults.map(time).collect(),
-            outage: state
-                .outage
-                .clone()
-                .map(|time| time.start..time.end + 2 * DEADLINE),
-        }
-    }
-}
-
-fn any_in(times: &[Range<i64>], from: i64, to: i64) -> bool {
-    times.iter().any(|time| time.start <= to && from < time.end)
-}
-
-pub(super) fn verdicts(state: &State, findings: &Findings, excuses: &Excuses) -> Vec<Verdict> {
+pub(super) fn verdicts(
+    state: &State,
+    findings: &Findings,
+    circumstances: &Circumstances,
+) -> Vec<Verdict> {
     let judge = Judge {
         state,
         findings,
-        excuses,
+        circumstances,
     };
     let mut counted = Verdict::new("counters of refused samples", 1);
     let n = findings.n_counted;
@@ -101,6 +39,7 @@ pub(super) fn verdicts(state: &State, findings: &Findings, excuses: &Excuses) ->
     vec![
         judge.losses(),
         judge.values(),
+        judge.inventions(),
         judge.exemplars(),
         judge.kept_exemplars(),
         judge.types(),
@@ -115,7 +54,7 @@ pub(super) fn verdicts(state: &State, findings: &Findings, excuses: &Excuses) ->
 struct Judge<'a> {
     state: &'a State,
     findings: &'a Findings,
-    excuses: &'a Excuses,
+    circumstances: &'a Circumstances,
 }
 
 /// A sample that the receiver was offered.
@@ -172,7 +111,7 @@ impl Judge<'_> {
     /// Returns [`Offered::due`] and [`Offered::job`] of a sample.
     fn arrival(&self, series: &Series, at: i64) -> (i64, Option<&'static Job>) {
         if let Some(push) = self.state.pushes.get(&(series.clone(), at)) {
-            return (push.end, None);
+            return (push.answered, None);
         }
         let job = Job::named(&series[1]);
         let age = if series[0] == "reading" { 43_000 } else { 0 };
@@ -247,7 +186,7 @@ impl Judge<'_> {
                 };
                 let text = is_lost.then(|| format!("{series:?} at {at} = {value} has not left"));
                 verdict.judge_unless(
-                    is_lost && (job.is_some_and(is_surplus) || self.is_contested(series, at)),
+                    job.is_some_and(is_surplus) || self.is_contested(series, at),
                     text,
                 );
             }
@@ -255,40 +194,84 @@ impl Judge<'_> {
         verdict
     }
 
-    /// Point 1: a sample has the stored value, or that of another replica's page for the same slot.
+    fn stored(&self, one: &Offered<'_>) -> Option<f64> {
+        let samples = self.findings.stored.get(one.series)?;
+        samples
+            .iter()
+            .find(|(at, _)| *at == one.at)
+            .map(|(_, value)| *value)
+    }
+
+    /// Returns true if the pod of a sample has served `value` within the slot of that sample.
+    fn is_of_page(&self, one: &Offered<'_>, value: f64) -> bool {
+        let Some(job) = Job::named(&one.series[1]) else {
+            return false;
+        };
+        let has_served = |pod: &i64| self.state.pages.contains(&(job.name, value as i64, *pod));
+        one.series[0] == CLOCK
+            && (-(MAX_SKEW as i64)..job.interval).contains(&(value as i64 - one.at))
+            && self.pods(one.series, value).iter().any(has_served)
+    }
+
+    /// Point 1: each value that was offered for a stored sample is the stored one, or that of another page for the same slot.
     fn values(&self) -> Verdict {
         let mut verdict = Verdict::new("sent values", 300);
-        for one in self.offered().filter(|one| !one.is_marker()) {
-            let mut stored = self.findings.stored.get(one.series).into_iter().flatten();
-            let stored = stored.find(|(at, _)| *at == one.at).map(|sample| sample.1);
-            let is_of_page = |job: &Job| {
-                let mut pages = self.state.pages.iter();
-                one.series[0] == CLOCK
-                    && pages.any(|(name, time, _)| {
-                        *name == job.name
-                            && *time as f64 == one.offer.value
-                            && (time - one.at).abs() < job.interval
-                    })
+        for one in self.offered() {
+            let Some(stored) = self.stored(&one) else {
+                continue;
             };
-            let is_right = stored
-                .is_some_and(|value| value == one.offer.value || one.offer.rivals.contains(&value))
-                || one.job.is_some_and(is_of_page);
-            // The row may have lost against that of another replica.
-            let is_replaced =
-                (stored.is_none() || one.series[0] == "up") && one.is_during(&self.excuses.faults);
-            let is_dropped = one.at < 0 && self.excuses.has_size_limit;
-            let is_gone =
-                stored.is_none() && (is_dropped || Some(one.due) < self.excuses.last_loss);
-            let is_excused = is_replaced || is_gone || Some(one.due) > self.state.cutoff();
+            // A fault can make the scrape of one replica fail, while that of another one succeeds.
+            let may_have_failed = one.job.is_some() && one.is_during(&self.circumstances.faults);
+            // A replica that hears late of a removal may scrape the slot in which another one has ended the target.
+            let may_have_ended = self.is_removed(&one, one.at + MAX_SKEW as i64);
+            let is_right = |value: f64| {
+                value == stored
+                    || self.is_of_page(&one, value)
+                    || (is_stale_nan(value) && (may_have_failed || may_have_ended))
+            };
+            let wrong = one.offer.values().find(|value| !is_right(*value));
             verdict.judge_unless(
-                !is_right && is_excused,
-                one.violation(!is_right, &format!("is stored as {stored:?}")),
+                may_have_failed && one.series[0] == "up",
+                wrong.and_then(|value| {
+                    one.violation(true, &format!("came as {value}, but is stored as {stored}"))
+                }),
             );
         }
         verdict
     }
 
-    /// Point 1: the exemplar of each sample of a counter has left once, or that of another replica's page for the same slot.
+    /// Point 1: each sent sample is stored, or was on the page of another replica.
+    fn inventions(&self) -> Verdict {
+        let loses_disk = self.circumstances.last_loss.is_some();
+        let mut verdict = Verdict::new("sent timestamps", if loses_disk { 0 } else { 20 });
+        for one in self
+            .offered()
+            .filter(|one| !one.is_marker() && Some(one.due) <= self.state.cutoff())
+        {
+            // The row may have lost against that of another replica, or its ingester may have crashed before it was synced.
+            let may_be_replaced = one.is_during(&self.circumstances.faults);
+            let may_be_dropped = one.at < 0 && self.circumstances.has_size_limit;
+            let may_be_lost = Some(one.due) < self.circumstances.last_loss;
+            let is_real = self.stored(&one).is_some()
+                || one.offer.values().all(|value| self.is_of_page(&one, value));
+            verdict.judge_unless(
+                may_be_replaced || may_be_dropped || may_be_lost,
+                one.violation(!is_real, "is not stored"),
+            );
+        }
+        verdict
+    }
+
+    /// Returns whether something that arrived at `first` must not come `again`. If it did not, it could have at any later time.
+    fn demand_once(&self, first: i64, again: Option<i64>) -> Demand {
+        Demand::unless(any_in(
+            &self.circumstances.crashes,
+            first,
+            again.unwrap_or(i64::MAX),
+        ))
+    }
+
+    /// Point 1: the exemplar of each sample of a counter has left, or that of another replica's page for the same slot.
     fn exemplars(&self) -> Verdict {
         let mut verdict = Verdict::new("exemplars", 100);
         // The cluster refuses the exemplars of a shared series that it gets out of order.
@@ -299,104 +282,133 @@ impl Judge<'_> {
             .offered()
             .filter(|one| has_own(one) && !one.is_marker() && Some(one.due) < self.state.cutoff())
         {
-            let key = (one.series.clone(), one.offer.value as i64);
             let has_left = |time| {
                 self.state
                     .receiver
                     .exemplars
                     .contains_key(&(one.series.clone(), time))
             };
-            if let Some((job, pod)) = one.job.zip(one.series[2].parse().ok())
-                && !has_left(key.1)
-                && (one.at > job.lifetime(pod).end
-                    || self.rival_pages(job, pod, key.1).any(has_left))
-            {
-                verdict.excuse();
-                continue;
-            }
-            verdict.judge(
-                match self.state.receiver.exemplars.get(&key).map(Vec::as_slice) {
-                    None => one.violation(true, "lacks its exemplar"),
-                    Some(&[first, .., last]) => one.violation(
-                        !any_in(&self.excuses.crashes, first, last),
-                        "has its exemplar twice",
-                    ),
-                    Some(_) => None,
-                },
+            let time = one.offer.value as i64;
+            let scraped = one.job.zip(one.series[2].parse().ok());
+            let is_sent = has_left(time)
+                || scraped.is_some_and(|(job, pod)| self.rival_pages(job, pod, time).any(has_left));
+            verdict.judge_unless(
+                scraped.is_some_and(|(job, pod)| one.at > job.lifetime(pod).end),
+                one.violation(!is_sent, "lacks its exemplar"),
             );
         }
         verdict
     }
 
-    /// Queries find each exemplar that was sent, unless a disk may have lost it.
+    /// Queries find each exemplar that was sent, unless its only copy may be lost.
     fn kept_exemplars(&self) -> Verdict {
-        let mut verdict = Verdict::new("stored exemplars", 50);
-        for (key, accepted) in &self.state.receiver.exemplars {
-            let Some(&sent) = accepted
-                .first()
-                .filter(|at| Some(**at) < self.state.cutoff())
-            else {
+        let circumstances = self.circumstances;
+        let mut verdict = Verdict::new(
+            "stored exemplars",
+            if circumstances.crashes.is_empty() {
+                100
+            } else {
+                0
+            },
+        );
+        for (key @ (series, time), accepted) in &self.state.receiver.exemplars {
+            if accepted.is_empty() || Some(*time) > self.state.cutoff() {
                 continue;
-            };
+            }
+            let precedes_loss = Some(*time) < circumstances.last_loss;
+            // Each replica that scrapes a slot has the exemplar of its own page.
+            let has_one_copy = Job::named(&series[1]).is_some_and(|job| {
+                let mut pods = self.pods(series, *time as f64).into_iter();
+                pods.any(|pod| self.rival_pages(job, pod, *time).next().is_some())
+            });
+            let may_be_unsynced = any_in(&circumstances.crashes, *time, accepted[0]);
+            // The other replica may have got the samples of that time by a repair.
+            let may_be_repaired = circumstances.moves.len() > 1 || *time < FORMED;
+            let demand = Demand::unless(may_be_unsynced || (precedes_loss && has_one_copy))
+                .or_known(
+                    known::EXEMPLARS_NOT_REPAIRED,
+                    precedes_loss && may_be_repaired,
+                );
+
             let is_lost = !self.findings.exemplars.contains(key);
-            let is_excused =
-                Some(key.1) < self.excuses.last_loss || any_in(&self.excuses.crashes, key.1, sent);
-            verdict.judge_unless(
-                is_lost && is_excused,
+            verdict.judge_by(
+                demand,
                 is_lost.then(|| format!("the exemplar {key:?} is no longer stored")),
             );
         }
         verdict
     }
 
-    /// Point 1: with version 2, samples have their type. That of a removed target is no longer known, nor that on an ingester which is away.
+    /// Point 1: with version 2, samples have their type.
     fn types(&self) -> Verdict {
         let has_types = self.state.version == Version::V2;
         let mut verdict = Verdict::new("types", 20 * usize::from(has_types));
         for one in self
             .offered()
-            .filter(|one| has_types && !one.series[1].is_empty() && !one.is_marker())
+            .filter(|one| has_types && !["", MIXED].contains(&&*one.series[1]) && !one.is_marker())
         {
-            let is_excused = self.is_removed(&one, one.offer.arrived)
+            let may_be_unknown = self.is_removed(&one, one.offer.arrived)
                 || one.due < FORMED
-                || one.is_during(&self.excuses.faults);
-            verdict.judge_unless(
-                is_excused,
+                || one.is_during(&self.circumstances.faults);
+            verdict.judge_by(
+                Demand::Guaranteed.or_known(known::TYPE_NOT_SENT, may_be_unknown),
                 one.violation(!one.offer.has_type, "has no type"),
             );
         }
         verdict
     }
 
-    /// Point 1: only a crash or a partition repeats a sample, unless it was scraped twice, or pushed again for lack of an answer.
+    /// Point 1: only a crash or a partition repeats an exemplar or a timestamp, with whichever value.
     fn repeats(&self) -> Verdict {
         let mut verdict = Verdict::new("single deliveries", 100);
         for one in self.offered() {
-            let again = one.offer.repeated;
+            let again = one.offer.repeats.first().map(|repeat| repeat.arrived);
             let push = self.state.pushes.get(&(one.series.clone(), one.at));
-            let is_retried = push.is_some_and(|time| time.end - time.start > millis(RETRY));
-            let is_excused = again.is_some_and(|at| {
-                any_in(&self.excuses.crashes, one.offer.arrived, at)
-                    || self.is_contested(one.series, one.at)
-                    || is_retried
-            });
-            verdict.judge_unless(
-                is_excused,
+            let is_written_by_member = ["reading", "recorded:time"].contains(&&*one.series[0]);
+            let is_written_again = push.is_some_and(|push| push.is_repeated)
+                || (is_written_by_member
+                    && one.is_during(&self.circumstances.restarts_without_leader));
+            // One replica may end the target in a slot that another one still scrapes.
+            let may_be_ended_twice = self.is_removed(&one, one.at + MAX_SKEW as i64)
+                && any_in(&self.circumstances.moves, one.at, one.at + RECOVERY);
+            let demand = self
+                .demand_once(one.offer.arrived, again)
+                .or_known(known::LAST_MARKER_NOT_SENT, may_be_ended_twice)
+                .or_known(
+                    known::SENT_FROM_TWO_PAGES,
+                    self.is_contested(one.series, one.at),
+                )
+                .or_known(known::REPEATED_PUSH_SENT_TWICE, is_written_again);
+            verdict.judge_by(
+                demand,
                 one.violation(again.is_some(), &format!("came again at {again:?}")),
             );
+        }
+
+        for (key, accepted) in &self.state.receiver.exemplars {
+            // Two writers of a series have equal exemplars if they write in the same millisecond.
+            if let Some(first) = accepted.first()
+                && ![SHARED, MIXED].contains(&&*key.0[1])
+            {
+                let again = accepted.get(1).copied();
+                let violation = again.map(|_| format!("the exemplar {key:?} came at {accepted:?}"));
+                verdict.judge_by(self.demand_once(*first, again), violation);
+            }
         }
         verdict
     }
 
     /// Points 2 and 3: the receiver refuses only what has come late.
     fn order(&self) -> Verdict {
-        let mut verdict = Verdict::new("samples in order", 300);
+        let mut verdict = Verdict::new("samples in order", 100);
         for one in self.offered().filter(|one| one.series[0] != SHUFFLED) {
             let is_late_push = one.series[1] == MIXED && one.due > one.at + 500;
-            let is_excused =
-                one.offer.is_refused && (is_late_push || one.is_during(&self.excuses.crashes));
-            verdict.judge_unless(
-                is_excused,
+            let may_be_written_late = one.series[0] == "reading"
+                && one.is_during(&self.circumstances.restarts_without_leader);
+            let demand = Demand::unless(is_late_push || one.is_during(&self.circumstances.crashes))
+                .or_known(known::PAGE_SENT_OUT_OF_ORDER, may_be_written_late);
+            verdict.judge_by(
+                demand,
                 one.violation(one.offer.is_refused, "is out of order"),
             );
         }
@@ -412,17 +424,17 @@ impl Judge<'_> {
                 _ => ABOUT,
             };
             let is_late = one.offer.arrived > one.due.max(FORMED) + DEADLINE + wait;
-            let is_excused = one.is_during(&self.excuses.faults)
-                || one.is_during(self.excuses.outage.as_slice());
+            let is_excused = one.is_during(&self.circumstances.faults)
+                || one.is_during(self.circumstances.outage.as_slice());
             verdict.judge_unless(
-                is_excused || is_late && self.is_removed(&one, one.at),
+                is_excused || self.is_removed(&one, one.at),
                 one.violation(is_late, "is late"),
             );
         }
         verdict
     }
 
-    /// The series of a removed pod end with a staleness marker, unless its shard may have moved before its replicas wrote the end.
+    /// The series of a removed pod end with a staleness marker.
     fn ends(&self) -> Verdict {
         let mut verdict = Verdict::new("ends of series", 0);
         for (series, offers) in &self.state.receiver.offers {
@@ -435,9 +447,9 @@ impl Judge<'_> {
                     .values()
                     .next_back()
                     .is_some_and(|last| is_stale_nan(last.value));
-                let is_excused = !has_ended && any_in(&self.excuses.moves, end, end + RECOVERY);
-                verdict.judge_unless(
-                    is_excused,
+                let may_have_moved = any_in(&self.circumstances.moves, end, end + RECOVERY);
+                verdict.judge_by(
+                    Demand::Guaranteed.or_known(known::LAST_MARKER_NOT_SENT, may_have_moved),
                     (!has_ended).then(|| format!("{series:?} has no last marker")),
                 );
             }

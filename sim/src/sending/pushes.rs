@@ -17,7 +17,7 @@ const PUNCTUAL: &str = "punctual_total";
 pub(super) const SHUFFLED: &str = "shuffled";
 
 /// The pause after a failed push.
-pub(super) const RETRY: Duration = Duration::from_secs(1);
+const RETRY: Duration = Duration::from_secs(1);
 
 /// The metric and job of each client, and the ages of its samples in turn.
 pub(super) const CLIENTS: [(&str, &str, &[i64]); 8] = [
@@ -31,6 +31,13 @@ pub(super) const CLIENTS: [(&str, &str, &[i64]); 8] = [
     ("old", "e", &[7_200_000]),
     (SHUFFLED, "f", &[0, 0, 9_100]),
 ];
+
+/// The push of one sample.
+pub(super) struct Push {
+    pub(super) answered: i64,
+    /// Whether an earlier attempt has failed.
+    pub(super) is_repeated: bool,
+}
 
 /// Pushes one series until the checks begin.
 pub(super) async fn run(
@@ -68,17 +75,23 @@ pub(super) async fn push(world: &World, client: Client<'_>, metric: &str, job: &
     let mut encoder = Encoder::new(Version::V2);
     encoder.add(&Entry {
         exemplars: exemplar.as_slice(),
-        metadata: Some(&metadata),
+        // Pushed metadata would stand in for that of all targets with this metric, and hide that theirs is missing.
+        metadata: (metric != CLOCK).then_some(&metadata),
         ..Entry::new(&labels, Sample { at, value })
     });
     let body = encoder.take();
+    let mut is_repeated = false;
     while !matches!(client.write(Version::V2, body.clone()).await, Ok((status, _)) if !status.is_server_error())
     {
+        is_repeated = true;
         sleep(RETRY).await;
     }
     let series = [metric, job, "0"].map(str::to_owned);
-    world
-        .state()
-        .pushes
-        .insert((series, now - age), now..world.now());
+    world.state().pushes.insert(
+        (series, now - age),
+        Push {
+            answered: world.now(),
+            is_repeated,
+        },
+    );
 }

@@ -17,10 +17,13 @@ pub(super) struct Offer {
     pub(super) is_refused: bool,
     /// Whether its request has a type for its metric.
     pub(super) has_type: bool,
-    /// When it last came again after it was accepted.
-    pub(super) repeated: Option<i64>,
-    /// The other values with which its time has come.
-    pub(super) rivals: Vec<f64>,
+    /// The later offers for the same timestamp. Retries of a refused sample are not among them.
+    pub(super) repeats: Vec<Repeat>,
+}
+
+pub(super) struct Repeat {
+    pub(super) value: f64,
+    pub(super) arrived: i64,
 }
 
 #[derive(Default)]
@@ -81,8 +84,7 @@ impl Receiver {
                     arrived: now,
                     is_refused,
                     has_type,
-                    repeated: None,
-                    rivals: Vec::new(),
+                    repeats: Vec::new(),
                 };
                 all.entry(at)
                     .and_modify(|first| first.add(value, now))
@@ -110,11 +112,17 @@ impl Receiver {
 
 impl Offer {
     fn add(&mut self, value: f64, now: i64) {
-        if value.to_bits() != self.value.to_bits() {
-            self.rivals.push(value);
-        } else if !self.is_refused {
-            self.repeated = Some(now);
+        if !self.is_refused || value.to_bits() != self.value.to_bits() {
+            self.repeats.push(Repeat {
+                value,
+                arrived: now,
+            });
         }
+    }
+
+    /// Iterates over the first value and those of the repeats.
+    pub(super) fn values(&self) -> impl Iterator<Item = f64> {
+        std::iter::once(self.value).chain(self.repeats.iter().map(|repeat| repeat.value))
     }
 }
 

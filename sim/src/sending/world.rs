@@ -53,8 +53,8 @@ pub(super) struct State {
     pub(super) receiver: Receiver,
     /// The job, the time and the pod of each page.
     pub(super) pages: Vec<(&'static str, i64, i64)>,
-    /// For each pushed series and timestamp, the time from the first attempt to the answer.
-    pub(super) pushes: BTreeMap<(Series, i64), Range<i64>>,
+    /// By series and timestamp.
+    pub(super) pushes: BTreeMap<(Series, i64), pushes::Push>,
     pub(super) faults_end: Option<i64>,
     pub(super) findings: Option<Result<Findings, String>>,
 }

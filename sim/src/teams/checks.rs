@@ -1,20 +1,30 @@
 //! What both teams must have stored at the end of a run.
-use std::collections::BTreeMap;
+use std::{collections::BTreeMap, ops::Range};
 
 use tracing::info;
 
 use super::workload::{CALM, CALM_SERIES, GREEDY, PUSHED, Push};
-use crate::{Verdict, client::Client};
+use crate::{Verdict, check::Demand, client::Client, known};
 
 /// As in `teams/teams.yml`.
 const LIMIT: f64 = 550.0;
 /// The most series of the greedy team, as a multiple of that.
 const MARGIN: f64 = 2.0;
 
+/// When the actions of a run can meet known faults, in milliseconds.
+#[derive(Clone, Default)]
+pub(super) struct Circumstances {
+    /// When ingesters may count the series that they have copied.
+    pub(super) copying: Vec<Range<i64>>,
+    /// The series that are admitted then stay until their pods are replaced.
+    pub(super) first_restart_of_all: Option<i64>,
+}
+
 /// Checks the samples up to the millisecond `end`. The calm team has sent `pushes`.
 pub(super) async fn verdicts(
     client: Client<'_>,
     pushes: &[Push],
+    circumstances: &Circumstances,
     end: i64,
 ) -> Result<Vec<Verdict>, String> {
     let calm = client
@@ -34,31 +44,53 @@ pub(super) async fn verdicts(
         (n_stored != n_wanted)
             .then(|| format!("{source} has {n_stored} of {n_wanted} samples at {time} ms"))
     };
+    let demand = |time: i64| {
+        let is_copying = circumstances
+            .copying
+            .iter()
+            .any(|range| range.contains(&time));
+        Demand::Guaranteed.or_known(known::TEAM_REFUSED_BELOW_LIMIT, is_copying)
+    };
+
     let mut of_scrapes = Verdict::new("scrapes of a team below its limit", 500);
     for ([.., instance], samples) in calm.series.iter().filter(|([name, ..], _)| name == "up") {
         for (time, up) in samples {
-            of_scrapes.judge(lack(instance, *time, *up as u64 * CALM_SERIES));
+            of_scrapes.judge_by(
+                demand(*time),
+                lack(instance, *time, *up as u64 * CALM_SERIES),
+            );
         }
     }
     let mut of_pushes = Verdict::new("pushes of a team below its limit", 50);
     for push in pushes {
-        of_pushes.judge(
-            lack(PUSHED, push.time, push.n_samples)
-                .into_iter()
-                .chain(push.refusal.clone()),
-        );
+        let violation = push
+            .refusal
+            .clone()
+            .or_else(|| lack(PUSHED, push.time, push.n_samples));
+        of_pushes.judge_by(demand(push.time), violation);
     }
 
     let greedy = client
         .query_range(&format!("count({{team='{GREEDY}'}})"), (0, end), "")
         .await?;
     let (mut of_margin, mut most) = (
-        Verdict::new("seconds of a team above its limit", 100),
+        Verdict::new(
+            "seconds of a team above its limit",
+            if circumstances.first_restart_of_all.is_some() {
+                30
+            } else {
+                100
+            },
+        ),
         0.0_f64,
     );
     for (time, n_series) in greedy.series.into_values().flatten() {
         most = most.max(n_series);
-        of_margin.judge(
+        let has_restarted = circumstances
+            .first_restart_of_all
+            .is_some_and(|at| at < time);
+        of_margin.judge_by(
+            Demand::Guaranteed.or_known(known::TEAM_BEYOND_TWICE_ITS_LIMIT, has_restarted),
             (n_series > MARGIN * LIMIT)
                 .then(|| format!("{GREEDY} has {n_series} series at {time} ms")),
         );

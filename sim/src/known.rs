@@ -1,0 +1,71 @@
+//! The known faults: what Pleiades gets wrong, although a better design would not.
+//!
+//! A check blames a violation on a known fault only in the circumstances of that fault. The run then passes, and prints the violation.
+//! A test replays the runs of each entry, and fails if none shows the fault any more. A fix therefore removes the entry, and with it
+//! the blame in the checks.
+//!
+//! An *excuse*, in contrast, is for what no system could do, such as serving a sample whose disks are all gone.
+
+/// A fault of Pleiades that is not fixed yet.
+#[derive(Debug, PartialEq, Eq)]
+pub struct KnownFault {
+    /// The name in the output of a run.
+    pub name: &'static str,
+    /// What users notice, and when.
+    pub effect: &'static str,
+    /// Arguments of `sim`. A fault that depends on timing has several runs, since any change of the members shifts their timing.
+    pub runs: &'static [&'static str],
+}
+
+/// Defines a constant for each fault, and the list of all, so that no check can blame a fault that is not listed.
+macro_rules! known_faults {
+    ($($name:ident { effect: $effect:expr, runs: $runs:expr, })*) => {
+        $(pub(crate) const $name: &KnownFault = &KnownFault { name: stringify!($name), effect: $effect, runs: &$runs };)*
+
+        /// All known faults.
+        pub const KNOWN_FAULTS: &[&KnownFault] = &[$($name),*];
+    };
+}
+
+known_faults! {
+    UNCALLABLE_LEADER {
+        effect: "A discoverer that nobody can call may lead for some seconds. If an ingester is down meanwhile, queries have warnings and rules wait.",
+        runs: ["0 discoverer-swaps-ip", "0 unreachable-leader"],
+    }
+    NEW_TARGET_MISSING {
+        effect: "While the replica that first knew a new target is unreachable, queries lack up to 30 s of its first samples, without a warning.",
+        runs: ["0 unnoticed-targets"],
+    }
+    TEAM_REFUSED_BELOW_LIMIT {
+        effect: "While ingesters copy samples after scaling, a team below its limit can lose the samples of new series.",
+        runs: ["4 teams"],
+    }
+    TEAM_BEYOND_TWICE_ITS_LIMIT {
+        effect: "After a restart of the whole cluster, each ingester admits series as if it were alone, so that a team can exceed twice its limit.",
+        runs: ["1010 teams", "1029 teams", "1028 teams"],
+    }
+    EXEMPLARS_NOT_REPAIRED {
+        effect: "Repair copies no exemplars, so replacing disks one after the other loses them.",
+        runs: ["0 replaced-disks"],
+    }
+    LAST_MARKER_NOT_SENT {
+        effect: "If ingesters restart, join or leave just after a target was removed, a receiver may refuse its staleness markers or get none.",
+        runs: ["5 shrinking", "3 start-without-leader", "9 start-without-leader"],
+    }
+    TYPE_NOT_SENT {
+        effect: "With remote write 2.0, a sample has no type if its target was removed before it is sent, or if members have just started or failed.",
+        runs: ["1 sending", "2 shrinking"],
+    }
+    SENT_FROM_TWO_PAGES {
+        effect: "If two replicas scrape a page with several timestamps of a series, a receiver may get a sample twice.",
+        runs: ["37 sending", "1000 sending", "0 join-without-state"],
+    }
+    REPEATED_PUSH_SENT_TWICE {
+        effect: "If a client or a member repeats a failed write, a receiver may get its samples twice.",
+        runs: ["0 stop-without-leader", "6 stop-without-leader", "9 stop-without-leader"],
+    }
+    PAGE_SENT_OUT_OF_ORDER {
+        effect: "If an ingester restarts while no discoverer leads, a receiver may refuse samples of a page with several timestamps of a series. They are counted.",
+        runs: ["0 start-without-leader", "1 start-without-leader", "2 start-without-leader"],
+    }
+}
