@@ -4,9 +4,10 @@
 # demo          Run a cluster that monitors a made-up shop during an incident. WEB=host:port
 # run           Run a local cluster in the foreground. CONFIG=prometheus.yml, DATA=dir, WEB=host:port
 # test          Run the quick tests: those of each crate of the product, and one cluster of real processes.
-# test-all      Run test, test-slow and test-scripts.
+# test-all      Run test, test-slow, test-scripts and test-package.
 # test-slow     Run the other Rust tests: real processes, simulations, manifests and long random tests.
 # test-scripts  Run the tests in other languages: the model of replication, and the web UI with a short form of ui-test.
+# test-package  Pack bin/pleiades into dist/, and start it from the tarball and from the Debian package.
 # long-test     Run simulations, mutations, fuzz targets, the twin and chaos with new seeds. SEED=n, SCALE=n, STEPS="names"
 # conformance   Run test data of Prometheus and other projects, which is not part of this repository. CORPUS=dir, SKIP="test names"
 # kills         Repeat kill -9 under load and during sealing, and verify the stored data each time. KILLS=n
@@ -31,7 +32,7 @@
 # screenshots   Take screenshots of every page of the web UI into ui/screenshots.
 # verify        Check formatting, lints and types, and run cargo-deny if it is installed.
 # fix           Format the code and apply clippy's suggestions.
-.PHONY: setup build loadtest package demo run test test-all test-slow test-scripts test-tools long-test conformance kills soak chaos age twin upgrade attack differential bench sim mutations fuzz chart test-chart manifests image test-image ui ui-test screenshots verify fix clean
+.PHONY: setup build loadtest package demo run test test-all test-slow test-scripts test-package test-tools script-tools test-binaries long-test corpus conformance kills soak chaos age twin upgrade attack differential bench sim mutations fuzz chart test-chart manifests image test-image ui ui-test screenshots verify fix clean
 # The tiers of tests would disturb each other.
 .NOTPARALLEL:
 
@@ -61,6 +62,7 @@ IMAGE ?= pleiades:$(VERSION)
 TEST_PACKAGES = prometheus prometheus-node-exporter prometheus-pushgateway prometheus-blackbox-exporter
 # Packages for the tests of the web UI.
 BROWSER_PACKAGES = chromium prometheus-alertmanager
+LINT_PACKAGES = shellcheck python3-venv
 
 setup:
 	@scripts/setup
@@ -90,7 +92,7 @@ test: setup
 	@echo "==> Compiling and running the quick tests (on two cores about 15 minutes the first time, and then 3). make test-all has the rest"
 	@scripts/test quick
 
-test-all: test test-slow test-scripts
+test-all: test test-slow test-scripts test-package
 
 test-tools:
 	@scripts/setup $(TEST_PACKAGES)
@@ -99,30 +101,36 @@ test-tools:
 	@scripts/seaweedfs
 	@scripts/kubernetes
 
-test-slow: test-tools build
+script-tools: ui
+	@scripts/setup $(BROWSER_PACKAGES) $(LINT_PACKAGES)
+
+test-binaries: build
 	$(BUILD) sim
+
+test-slow: test-tools test-binaries
 	@TESTED_BINARIES="$(BINARIES)" scripts/test slow
 
-test-scripts: build ui
-	@scripts/setup $(BROWSER_PACKAGES)
+test-scripts: build script-tools
 	docs/internals/replication/model.py --seeds 0:100
 	npm --prefix ui test --silent
 	CHROMIUM=$${CHROMIUM:-$$(command -v chromium || command -v chromium-browser)} npm --prefix ui run --silent test:short
 
+test-package: build ui
+	scripts/package --fast
+	scripts/test-package.py
+
 long-test: test-tools
 	@scripts/long-test $(STEPS)
 
-# These tests read the corpus, so they are ignored by default.
-conformance:
+corpus:
 	@if [ ! -d "$(CORPUS)/promqltest/public" ]; then \
 	    echo "usage: make conformance CORPUS=dir"; \
 	    echo "dir contains test data of other projects, see docs/internals/conformance.md"; \
 	    exit 2; \
 	fi
-	@scripts/setup $(TEST_PACKAGES)
-	@scripts/kubectl
-	@scripts/kubernetes
-	@$(MAKE) --no-print-directory build
+
+# These tests read the corpus, so they are ignored by default.
+conformance: corpus test-tools build
 	@PLEIADES_CORPUS="$(abspath $(CORPUS))" TESTED_BINARIES="$(BINARIES)" scripts/test conformance $(addprefix --skip ,$(SKIP))
 
 kills: setup
@@ -154,7 +162,8 @@ attack: loadtest
 	"$(BINARIES)/loadtest" attack $(ATTACK)
 
 differential: setup
-	PLEIADES_DIFFERENTIAL_CASES=$(CASES) cargo test -p tsdb --locked --profile $(PROFILE) -- differential an_import_merges a_running_digest
+	PLEIADES_DIFFERENTIAL_CASES=$(CASES) cargo test -p tsdb -p merge --locked --profile $(PROFILE) -- \
+	    differential an_import_merges a_running_digest graphs_of_short_lived
 
 sim: setup
 	PLEIADES_SIM_FIRST_SEED=$(FIRST_SEED) PLEIADES_SIM_SEEDS=$(SEEDS) cargo test -p sim --locked --profile $(PROFILE) --test seeds -- --nocapture
@@ -198,7 +207,7 @@ screenshots: build ui
 	npm --prefix ui run --silent screenshots
 
 verify: ui
-	@scripts/setup shellcheck python3-venv
+	@scripts/setup $(LINT_PACKAGES)
 	scripts/lint
 	cargo fmt --all --check
 	cargo fmt --manifest-path fuzz/Cargo.toml --check

@@ -1,4 +1,4 @@
-# Runs the lints and the three parts of `make test-all` side by side.
+# Runs the lints and the parts of `make test-all` side by side.
 name: test
 on:
   pull_request:
@@ -12,7 +12,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [verify, test, test-slow, test-scripts]
+        target: [verify, test, test-slow, test-scripts, test-package]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     container:

@@ -79,7 +79,7 @@ fn other_commands_keep_their_arguments() {
 
 #[test]
 fn the_manual_names_every_flag_and_feature() {
-    let manual = include_str!("../../../../../docs/reference/flags.md");
+    let manual = std::fs::read_to_string(testdata::own("../docs/reference/flags.md")).unwrap();
     let listed = |table: &'static [(&[&str], Meaning)]| table.iter().flat_map(|(names, _)| *names);
     let flags = listed(FLAGS).map(|name| format!("--{name}"));
     let own = Feature::value_variants()
