@@ -56,13 +56,19 @@ mod tests {
         let time = async |mut date: Command| -> i64 {
             run(date.arg("+%s")).await.unwrap().parse().unwrap()
         };
+        // This test may itself run with a shifted clock.
+        let real = || {
+            let mut date = command("date");
+            date.env_remove("LD_PRELOAD");
+            date
+        };
         let dir = tempfile::tempdir().unwrap();
         let clock = ShiftedClock::new(dir.path(), 0).await.unwrap();
         for offset in [400 * 86_400, -86_400] {
             clock.set_offset(offset).unwrap();
-            let before = time(command("date")).await;
+            let before = time(real()).await;
             let shifted = time(clock.command("date")).await;
-            let after = time(command("date")).await;
+            let after = time(real()).await;
             assert!((before..=after).contains(&(shifted - offset)), "{shifted}");
         }
     }
