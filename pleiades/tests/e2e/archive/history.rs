@@ -7,7 +7,7 @@ use http::Method;
 use serde_json::Value;
 
 use super::{DAY, Site, recovery::start_cluster, status, until_dropped, warning};
-use crate::support::{assert_prints, printed};
+use crate::support::{assert_prints, binary, output, printed};
 
 const NOON: i64 = DAY / 2;
 const N_DAYS: i64 = 20;
@@ -69,7 +69,7 @@ impl Site {
                 &[&["--storage.tsdb.retention.time=2d"], flags].concat(),
             )
             .await;
-        import(&api, &self.history()).await;
+        import(self, &api, &self.history()).await;
         until_dropped(&api, self.midnight - 2 * DAY).await;
         (process, api)
     }
@@ -78,7 +78,7 @@ impl Site {
     async fn on_disk(&self) -> (Process, Api) {
         let command = self.all("all").flags(["--storage.tsdb.retention.time=1y"]);
         let (process, api) = command.start().await.unwrap();
-        import(&api, &self.history()).await;
+        import(self, &api, &self.history()).await;
         (process, api)
     }
 
@@ -97,10 +97,16 @@ impl Site {
     }
 }
 
-pub(super) async fn import(api: &Api, file: &str) {
-    let (code, output) = printed(&["import", "--url", api.url(), file]).await;
+/// The command gets the clock of `site`, by which it judges the retention.
+pub(super) async fn import(site: &Site, api: &Api, file: &str) {
+    let ended = output(
+        site.clock.command(binary()),
+        &["import", "--url", api.url(), file],
+    )
+    .await;
+    let output = String::from_utf8([ended.stderr, ended.stdout].concat()).unwrap();
     assert!(
-        code == 0 && output.contains("Imported") && !output.contains("retention"),
+        ended.status.success() && output.contains("Imported") && !output.contains("retention"),
         "{output}"
     );
 }
@@ -216,7 +222,7 @@ async fn answers_from_the_archive_equal_those_from_a_disk() {
         ),
     )
     .unwrap();
-    import(&api, late.to_str().unwrap()).await;
+    import(&site, &api, late.to_str().unwrap()).await;
     for _ in 0..2 {
         assert_eq!(
             value(&api.answer(&site.count("level", 10)).await.unwrap()),
@@ -251,7 +257,7 @@ async fn a_cluster_divides_days_into_packs_and_answers_like_a_disk() {
         )
         .unwrap();
     }
-    import(&cluster.api(), &site.history()).await;
+    import(&site, &cluster.api(), &site.history()).await;
     until_dropped(&cluster.api(), site.midnight - 2 * DAY).await;
     assert!(site.objects(&format!("packs/{}", site.date(9))).len() >= 8);
     let (_other, all) = site.on_disk().await;

@@ -22,7 +22,7 @@ impl Site {
             String::from_iter(lines) + "# EOF\n",
         )
         .unwrap();
-        import(api, self.path("samples.txt").to_str().unwrap()).await;
+        import(self, api, self.path("samples.txt").to_str().unwrap()).await;
     }
 
     /// Returns the number of samples of `metric`, and the warnings.

@@ -83,6 +83,7 @@ pub(super) fn pleiades(s3: SocketAddr, key: &str) -> Command {
 async fn a_cluster_keeps_its_history_in_s3_and_names_what_is_wrong() {
     let mut site = Site::at(0).await;
     // Signatures need the real clock, by which the history must have ended. The layout of volumes repeats every 16 days.
+    site.clock.set_offset(0).unwrap();
     site.midnight += (now() as i64 - 2 * DAY - site.midnight).div_euclid(16 * DAY) * 16 * DAY;
     let (server, s3) = seaweed(&site).await;
     for (key, url, advice) in [
@@ -123,7 +124,7 @@ async fn a_cluster_keeps_its_history_in_s3_and_names_what_is_wrong() {
         .await
         .unwrap();
     let api = cluster.api();
-    import(&api, &site.history()).await;
+    import(&site, &api, &site.history()).await;
     until_dropped(&api, site.midnight - 2 * DAY).await;
     let all = harness::ServerCommand::pleiades(
         command(binary()),
@@ -135,7 +136,7 @@ async fn a_cluster_keeps_its_history_in_s3_and_names_what_is_wrong() {
         .start()
         .await
         .unwrap();
-    import(&all, &site.history()).await;
+    import(&site, &all, &site.history()).await;
     assert_same_answers(&site, &all, &api, 30).await;
     assert!(
         output(
