@@ -68,7 +68,7 @@ setup:
 	@scripts/setup
 
 build: setup
-	@echo "==> Compiling Pleiades and its web UI (the first time, about $(if $(filter quick,$(PROFILE)),13,22) minutes on two cores)"
+	@echo "==> Compiling Pleiades and its web UI (the first time, about $(if $(filter quick,$(PROFILE)),8,22) minutes on two cores of an EPYC, and twice that on slower ones)"
 	$(BUILD) pleiades
 	@mkdir -p bin
 	@ln -sfn "$(BINARIES)/pleiades" bin/pleiades
@@ -89,7 +89,7 @@ run: build
 	    --discoverers 3 --ingesters 3 --queriers 1 --rulers 1 --replication-factor 2
 
 test: setup
-	@echo "==> Compiling and running the quick tests (on two cores about 15 minutes the first time, and then 3). make test-all has the rest"
+	@echo "==> Compiling and running the quick tests (on two cores of an EPYC about 9 minutes the first time, and then 2). make test-all has the rest"
 	@scripts/test quick
 
 test-all: test test-slow test-scripts test-package
