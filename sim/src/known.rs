@@ -32,6 +32,14 @@ known_faults! {
         effect: "A discoverer that nobody can call may lead for some seconds. If an ingester is down meanwhile, queries have warnings and rules wait.",
         runs: ["0 discoverer-swaps-ip", "0 unreachable-leader"],
     }
+    REPLACED_DISK_WAITS {
+        effect: "An ingester with a new disk waits until its old lease expires, anew after each election. A second fault meanwhile makes rules wait, or leaves a gap with a warning.",
+        runs: ["2038", "2035"],
+    }
+    ALERT_STARTS_OVER {
+        effect: "A ruler that restarts while it reaches no other ruler and some data is unreachable may send a firing alert with a new start.",
+        runs: ["2087"],
+    }
     NEW_TARGET_MISSING {
         effect: "While the replica that first knew a new target is unreachable, queries lack up to 30 s of its first samples, without a warning.",
         runs: ["0 unnoticed-targets"],

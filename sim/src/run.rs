@@ -13,6 +13,7 @@ use crate::{
     faults::{Fault, Kind, Signal, Victim, faults, has_ips, single},
     history,
     host::Host,
+    known::REPLACED_DISK_WAITS,
     network::{Partition, Scope},
     scenarios::Scenario,
     trace::Trace,
@@ -97,9 +98,18 @@ pub fn run(seed: u64, scenario: Option<&Scenario>) -> Outcome {
         );
         let mut run = Run::new(cluster, &user, &faults);
         run.inject_faults()?;
-        let outages = Outages::new(&faults, &run.restarts);
+        let outages = Outages::with_old_leases(&faults, &run.restarts);
         run.heal(earliest_end(&faults, &outages, run.cluster.now()))?;
-        Ok::<_, String>(run.verdicts(&faults, &outages, scenario.is_some()))
+
+        let mut verdicts = run.verdicts(&faults, &outages, scenario.is_some());
+        if faults.iter().any(|fault| fault.kind == Kind::LostDisk) {
+            let shorter = Outages::new(&faults, &run.restarts);
+            let strict = run.verdicts(&faults, &shorter, scenario.is_some());
+            for (verdict, strict) in verdicts.iter_mut().zip(strict) {
+                verdict.blame(REPLACED_DISK_WAITS, strict);
+            }
+        }
+        Ok::<_, String>(verdicts)
     });
     let violations = match &ended {
         Ok(verdicts) => verdicts.iter().flat_map(Verdict::violations).collect(),

@@ -1,9 +1,11 @@
 //! The guarantees for the rules of `rules.yml`: no alert is missed, late, made up or falsely resolved, and recorded series are right.
 use std::{collections::BTreeSet, ops::Range, time::Duration};
 
-use super::{Evidence, Outages, Verdict, outages::overlap};
+use super::{Demand, Evidence, Outages, Verdict, outages::overlap};
 use crate::{
     faults::{Fault, Kind, Victim},
+    known::ALERT_STARTS_OVER,
+    network::Scope,
     notification::Notification,
     user::{RECORDED, millis},
 };
@@ -26,6 +28,7 @@ const HOLD: i64 = 4_000;
 /// The number of targets that the rules select.
 const N_TARGETS: usize = 9;
 const WAVES: [&str; 2] = ["Wave", "WaveInAll"];
+const STARTED_OVER: &str = "an alert has started over";
 const OVERTAKEN: &str = "an old end has overtaken a new start";
 
 /// The start or the end of a wave.
@@ -83,9 +86,36 @@ pub(super) fn check_notifications(evidence: &Evidence<'_>) -> Verdict {
         // Rules are evaluated without what lost disks had.
         let is_excused = evidence.outages.is_lost(one.received_at)
             || (lie == Some(OVERTAKEN) && is_held_up(evidence, one));
-        verdict.judge_unless(is_excused, lie.map(|lie| format!("{lie}: {one:?}")));
+        let may_start_over =
+            lie.is_none_or(|lie| lie == STARTED_OVER) && follows_lone_restart(evidence, one);
+        let demand = Demand::unless(is_excused).or_known(ALERT_STARTS_OVER, may_start_over);
+        verdict.judge_by(demand, lie.map(|lie| format!("{lie}: {one:?}")));
     }
     verdict
+}
+
+/// Returns true if a ruler has started before `one` while the rulers were cut off from each other, and data was unreachable.
+fn follows_lone_restart(evidence: &Evidence<'_>, one: &Notification) -> bool {
+    let of_rulers = || {
+        evidence
+            .faults
+            .iter()
+            .filter(|fault| matches!(fault.victim, Victim::Ruler(_)))
+    };
+    let mut starts = of_rulers().filter_map(|fault| match fault.kind {
+        Kind::SwappedIp => Some(fault.from),
+        Kind::Kill | Kind::PowerFailure => Some(fault.to),
+        _ => None,
+    });
+    starts.any(|start| {
+        let is_alone = of_rulers().any(|fault| {
+            fault.kind == Kind::Partition(Scope::Rulers) && (fault.from..fault.to).contains(&start)
+        });
+        let start = millis(start);
+        is_alone
+            && start < one.received_at
+            && evidence.outages.is_unreachable(&(start..start + HANG))
+    })
 }
 
 /// Returns what is untrue about a notification that follows `earlier`.
@@ -105,8 +135,7 @@ fn lie(
         ("Always" | "AlwaysInAll", true) => Some("an alert was falsely resolved"),
         ("Always" | "AlwaysInAll", false) => {
             let first = earlier.iter().find(|other| other.labels == one.labels)?;
-            ((one.starts_at - first.starts_at).abs() > INTERVAL)
-                .then_some("an alert has started over")
+            ((one.starts_at - first.starts_at).abs() > INTERVAL).then_some(STARTED_OVER)
         }
         (_, true) if is_high(one.ends_at) => Some("an alert was falsely resolved"),
         // Between two waves, an old end is true as well.

@@ -4,6 +4,8 @@
 //! data with a single copy. All times are in milliseconds since the start of the run.
 use std::ops::Range;
 
+use model::protocol::LEASE;
+
 use crate::{
     cluster::N_RULERS,
     faults::{Fault, Kind, SETTLED, Victim, single},
@@ -82,6 +84,28 @@ impl Outages {
             }
         }
         outages
+    }
+
+    /// Like [`Self::new`], but an ingester with a new disk is down until the lease of its old disk has expired.
+    pub(crate) fn with_old_leases(faults: &[Fault], restarts: &[Fault]) -> Self {
+        let elections = faults.iter().filter(|fault| {
+            matches!(fault.victim, Victim::Leader | Victim::Discoverer(_))
+                || fault.kind == Kind::LostDiscoverers
+        });
+        let mut longer = faults.to_vec();
+        for loss in longer
+            .iter_mut()
+            .filter(|fault| fault.kind == Kind::LostDisk)
+        {
+            let mut expiry = loss.from + LEASE;
+            for election in elections.clone() {
+                if election.from <= expiry {
+                    expiry = expiry.max(election.to + LEASE);
+                }
+            }
+            loss.to = loss.to.max(expiry);
+        }
+        Self::new(&longer, restarts)
     }
 
     fn add(&mut self, kind: Kind, mut time: Range<i64>) {

@@ -95,6 +95,13 @@ impl Verdict {
         }
     }
 
+    /// Blames `fault` for what the same check has found when it made no allowance for that fault.
+    pub(crate) fn blame(&mut self, fault: &'static KnownFault, strict: Self) {
+        let mut found = strict.violations.into_iter();
+        let first = found.find(|text| !self.violations.contains(text));
+        self.known_faults.extend(first.map(|text| (fault, text)));
+    }
+
     /// Returns the reasons for which the check has failed.
     pub(crate) fn violations(&self) -> impl Iterator<Item = String> {
         let is_vacuous = self.n_judged < self.n_required;
