@@ -49,8 +49,8 @@ known_faults! {
         runs: ["4 teams"],
     }
     TEAM_BEYOND_TWICE_ITS_LIMIT {
-        effect: "After a restart of the whole cluster, each ingester admits series as if it were alone, so that a team can exceed twice its limit.",
-        runs: ["1010 teams", "1029 teams", "1028 teams"],
+        effect: "After a restart of the whole cluster, or when shards move after a scale-out, a team can have more than twice its limit of series.",
+        runs: ["1010 teams", "1029 teams", "2032 teams"],
     }
     EXEMPLARS_NOT_REPAIRED {
         effect: "Repair copies no exemplars, so replacing disks one after the other loses them.",

@@ -97,11 +97,11 @@ impl Run {
             info!(?action, seconds, "action starts");
             history.push(format!("{action:?} at {} s", self.cluster.now().as_secs()));
             let began = millis(self.cluster.now());
-            if matches!(action, Action::RestartAll) {
+            if matches!(action, Action::RestartAll | Action::ScaleOut) {
                 self.workload
                     .state()
                     .circumstances
-                    .first_restart_of_all
+                    .first_excess
                     .get_or_insert(began);
             }
             self.act(action, seconds)?;

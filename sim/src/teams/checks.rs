@@ -10,14 +10,16 @@ use crate::{Verdict, check::Demand, client::Client, known};
 const LIMIT: f64 = 550.0;
 /// The most series of the greedy team, as a multiple of that.
 const MARGIN: f64 = 2.0;
+/// No known fault explains more than this multiple.
+const KNOWN_MARGIN: f64 = 4.0;
 
 /// When the actions of a run can meet known faults, in milliseconds.
 #[derive(Clone, Default)]
 pub(super) struct Circumstances {
     /// When ingesters may count the series that they have copied.
     pub(super) copying: Vec<Range<i64>>,
-    /// The series that are admitted then stay until their pods are replaced.
-    pub(super) first_restart_of_all: Option<i64>,
+    /// The first restart of the whole cluster or scale-out. The series that are admitted then stay until their pods are replaced.
+    pub(super) first_excess: Option<i64>,
 }
 
 /// Checks the samples up to the millisecond `end`. The calm team has sent `pushes`.
@@ -76,7 +78,7 @@ pub(super) async fn verdicts(
     let (mut of_margin, mut most) = (
         Verdict::new(
             "seconds of a team above its limit",
-            if circumstances.first_restart_of_all.is_some() {
+            if circumstances.first_excess.is_some() {
                 30
             } else {
                 100
@@ -86,17 +88,17 @@ pub(super) async fn verdicts(
     );
     for (time, n_series) in greedy.series.into_values().flatten() {
         most = most.max(n_series);
-        let has_restarted = circumstances
-            .first_restart_of_all
-            .is_some_and(|at| at < time);
+        let may_exceed = circumstances.first_excess.is_some_and(|at| at < time);
         of_margin.judge_by(
-            Demand::Guaranteed.or_known(known::TEAM_BEYOND_TWICE_ITS_LIMIT, has_restarted),
+            Demand::Guaranteed.or_known(known::TEAM_BEYOND_TWICE_ITS_LIMIT, may_exceed),
             (n_series > MARGIN * LIMIT)
                 .then(|| format!("{GREEDY} has {n_series} series at {time} ms")),
         );
     }
     of_margin
         .judge((most < 0.9 * LIMIT).then(|| format!("{GREEDY} never has more than {most} series")));
+    of_margin
+        .judge((most > KNOWN_MARGIN * LIMIT).then(|| format!("{GREEDY} has up to {most} series")));
     info!(factor = most / LIMIT, "most series of the greedy team");
     Ok(vec![of_scrapes, of_pushes, of_margin])
 }
