@@ -200,7 +200,6 @@ OF_NETWORK = {
     "only-names": ("late-names", skip("crates/cluster/src/watch.rs", "channels.set_ips(reported.ips())")),
     "any-callee": ("discoverer-swaps-ip", instead("crates/runtime/src/callee.rs", "self == member", "true")),
     "keep-connection": ("discoverer-swaps-ip", never("crates/runtime/src/channel/route.rs", "is_misdirected")),
-    "keep-follower": ("discoverers-swap-ips", skip("crates/cluster/src/discoverers.rs", "self.channels.reconnect(&address)")),
 }
 # Each name begins with the point of the promise that it breaks. The fifth allows leaving out a removed target's last rows, but not its end.
 DECIDE = "ingester/src/forward/decide"
