@@ -68,7 +68,7 @@ setup:
 	@scripts/setup
 
 build: setup
-	@echo "==> Compiling Pleiades and its web UI (the first time, about $(if $(filter quick,$(PROFILE)),8,22) minutes on two cores of an EPYC, and twice that on slower ones)"
+	@echo "==> Compiling Pleiades and its web UI (the first time, about $(if $(filter quick,$(PROFILE)),8 minutes on two cores,24 CPU minutes) of an EPYC, and twice that on slower cores)"
 	$(BUILD) pleiades
 	@mkdir -p bin
 	@ln -sfn "$(BINARIES)/pleiades" bin/pleiades

@@ -59,7 +59,7 @@ pub const SENDING_SCENARIOS: &[Scenario] = &[
         during(27, 34, Ingester(0), Kind::Stop),
         during(28, 43, Victim::Cluster, Kind::LostDiscoverers),
     ]),
-    // The new ingester may get the number that another one has in the restored state.
+    // Discoverers without disks may give the new ingester a node number that an old ingester has once their state is restored.
     scenario("join-without-state", &[
         during(22, 24, Victim::Cluster, Kind::LostDiscoverers),
         at(23, Kind::Join),

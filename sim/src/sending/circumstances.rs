@@ -20,7 +20,7 @@ pub(super) struct Circumstances {
     pub(super) restarts_without_leader: Times,
     /// The faults and changes of ingesters, which move shards.
     pub(super) moves: Times,
-    /// All faults of members, and all changes of them.
+    /// All faults of members, and the joins and departures of ingesters.
     pub(super) faults: Times,
     pub(super) outage: Option<Range<i64>>,
     /// When the last disk was lost, which may have had the only copy of a sent sample.

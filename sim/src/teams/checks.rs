@@ -16,7 +16,7 @@ const KNOWN_MARGIN: f64 = 4.0;
 /// When the actions of a run can meet known faults, in milliseconds.
 #[derive(Clone, Default)]
 pub(super) struct Circumstances {
-    /// When ingesters may count the series that they have copied.
+    /// The times of scaling, in which series that an ingester has copied may count against the limit of their team.
     pub(super) copying: Vec<Range<i64>>,
     /// The first restart of the whole cluster or scale-out. The series that are admitted then stay until their pods are replaced.
     pub(super) first_excess: Option<i64>,

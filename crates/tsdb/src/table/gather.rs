@@ -11,7 +11,7 @@ use crate::row::{DictionaryId, Ordinal};
 #[derive(Clone, Debug)]
 pub(super) enum RowMapping {
     Run(RowRun),
-    /// For each row its index, or `None` if it is not among them. Neither are the rows beyond the end of the list.
+    /// The merged row of each row, or `None` if it has none. The list may be shorter than the table, whose further rows have none.
     Listed(Vec<Option<u32>>),
 }
 

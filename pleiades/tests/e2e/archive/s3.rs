@@ -162,7 +162,7 @@ async fn a_cluster_keeps_its_history_in_s3_and_names_what_is_wrong() {
         .answer(&site.graph("level", 0, 10 * DAY, 3600))
         .await
         .unwrap();
-    // These days lie in two pieces, which share the warning.
+    // The query reads these days in two pieces of up to 16 days, and must warn only once.
     assert!(
         warning(&answer).contains("the archive cannot be read"),
         "{answer}"
