@@ -7,12 +7,14 @@ use fastrand::Rng;
 use model::{Millis, ReplicationFactor, Timestamp};
 use parking_lot::{Mutex, MutexGuard};
 use proto::v1::Role;
-use runtime::{Chain, Clock, Components, Offload, TokioClock};
+use runtime::{Chain, Clock, Components, TokioClock};
 use store::{MemoryStore, Store};
 use tokio_util::sync::CancellationToken;
 
 use crate::{
+    disk::{self, DiskTimes, TimedDisk},
     exporter::{self, Fleet},
+    gray,
     host::{Host, N_ZONES},
     network::{Network, Partition, Scope},
     process::Process,
@@ -52,6 +54,7 @@ struct Machine {
     /// Tells the process to stop.
     stop: CancellationToken,
     store: MemoryStore,
+    disk_times: Arc<Mutex<DiskTimes>>,
     /// The difference of its clock to the true time.
     skew: Millis,
     /// What a fault adds to its clock.
@@ -75,6 +78,7 @@ impl Clock for HostClock {
 /// The flags of a member, which may change with a restart.
 #[derive(Clone, Copy)]
 pub(crate) struct Flags {
+    config_file: &'static str,
     has_teams: bool,
     has_exemplars: bool,
     ip: Option<IpAddr>,
@@ -96,6 +100,7 @@ pub(crate) enum Workload {
     Fleet,
     Teams(teams::Workload),
     Sending(sending::World),
+    Gray(gray::World),
 }
 
 /// All hosts of a run.
@@ -143,13 +148,14 @@ impl Cluster {
         };
         let discoverers = (0..N_DISCOVERERS).map(Host::Discoverer);
         let ingesters = (0..N_INGESTERS).map(Host::Ingester);
-        let queriers = (0..N_QUERIERS).map(Host::Querier);
-        let hosts = discoverers.chain(ingesters).chain(queriers);
-        let n_rulers = match cluster.workload {
-            Workload::Fleet => N_RULERS,
-            Workload::Teams(_) => 0,
-            Workload::Sending(_) => 1,
+        let (n_queriers, n_rulers) = match cluster.workload {
+            Workload::Fleet => (N_QUERIERS, N_RULERS),
+            Workload::Teams(_) => (N_QUERIERS, 0),
+            Workload::Sending(_) => (N_QUERIERS, 1),
+            Workload::Gray(_) => (gray::N_FULL_MACHINES, gray::N_FULL_MACHINES),
         };
+        let queriers = (0..n_queriers).map(Host::Querier);
+        let hosts = discoverers.chain(ingesters).chain(queriers);
         let rulers = (0..n_rulers).map(Host::Ruler);
         for host in hosts.chain([Host::Exporter, Host::User]).chain(rulers) {
             cluster.boot(host);
@@ -220,10 +226,16 @@ impl Cluster {
             process: None,
             stop: CancellationToken::new(),
             store: MemoryStore::new(),
+            disk_times: Arc::default(),
             skew: Millis::new(skew),
             clock_error: Arc::default(),
             has_power: true,
             flags: Flags {
+                config_file: match self.workload {
+                    Workload::Fleet | Workload::Sending(_) => CONFIG,
+                    Workload::Teams(_) => "teams/prometheus.yml",
+                    Workload::Gray(_) => "gray/prometheus.yml",
+                },
                 has_teams: matches!(self.workload, Workload::Teams(_)),
                 has_exemplars: matches!(self.workload, Workload::Sending(_)),
                 ip: None,
@@ -258,7 +270,10 @@ impl Cluster {
         if machine.store.is_stuck() {
             machine.store.crash();
         }
-        let store: Arc<dyn Store> = Arc::new(machine.store.clone());
+        let store: Arc<dyn Store> = Arc::new(TimedDisk {
+            store: machine.store.clone(),
+            times: Arc::clone(&machine.disk_times),
+        });
         let now = EPOCH + Millis::from(self.now) + machine.skew;
         let network = self.network.of(host);
         if self.has_ips && host.is_member() {
@@ -273,6 +288,7 @@ impl Cluster {
             (Host::Exporter, Workload::Sending(world)) => {
                 Box::pin(world.run(network, self.user.clone()))
             }
+            (Host::Exporter, Workload::Gray(world)) => Box::pin(world.run(network)),
             (Host::User, Workload::Fleet) => {
                 Box::pin(self.user.clone().run(self.network.clone(), seed))
             }
@@ -284,7 +300,7 @@ impl Cluster {
                 };
                 let components = Components {
                     usage: || None,
-                    ..Components::new(Arc::new(clock), Arc::new(network), Offload::Inline)
+                    ..Components::new(Arc::new(clock), Arc::new(network), disk::OFFLOAD)
                 };
                 run_role(host, flags, is_restart, components, store, stop).await
             }),
@@ -336,6 +352,13 @@ impl Cluster {
     /// Returns the disk of `host`, unless that was removed.
     pub(crate) fn disk(&self, host: Host) -> Option<&MemoryStore> {
         Some(&self.machines.get(&host)?.store)
+    }
+
+    /// Sets how long the operations on the disk of `host` take.
+    pub(crate) fn set_disk_times(&self, host: Host, times: DiskTimes) {
+        if let Some(machine) = self.machines.get(&host) {
+            *machine.disk_times.lock() = times;
+        }
     }
 
     /// Changes the flags of the next process on `host`.
@@ -391,12 +414,8 @@ async fn run_role(
     match host {
         Host::Discoverer(_) => {
             let mut settings = discoverer_settings(host);
-            if flags.has_teams {
-                (settings.config_file, settings.teams_file) = (
-                    "teams/prometheus.yml".into(),
-                    Some("teams/teams.yml".into()),
-                );
-            }
+            settings.config_file = flags.config_file.into();
+            settings.teams_file = flags.has_teams.then(|| "teams/teams.yml".into());
             let ended = discoverer::run(settings, components, store, stop);
             ended.await.map_err(|error| Chain(&error).to_string())
         }

@@ -27,6 +27,17 @@ impl Host {
         !matches!(self, Self::Exporter | Self::User)
     }
 
+    /// Returns the machine of a member. The members with one ordinal share a machine.
+    pub(crate) fn machine(self) -> Option<usize> {
+        match self {
+            Self::Discoverer(ordinal)
+            | Self::Ingester(ordinal)
+            | Self::Querier(ordinal)
+            | Self::Ruler(ordinal) => Some(ordinal),
+            Self::Exporter | Self::User => None,
+        }
+    }
+
     /// Returns the number of the zone of an ingester, in the runs that have zones.
     pub(crate) fn zone(self) -> Option<usize> {
         match self {

@@ -15,6 +15,7 @@
 //! [`run_archive`] is a second kind of run, in which an operator has accidents with an archive over several days.
 //! [`run_teams`] is a third, for the limits of series that ingesters enforce together.
 //! [`run_sending`] has the faults of the first kind, and a receiver of remote write as its oracle.
+//! [`run_gray`] makes one machine slow or partly reachable, and judges what the users of the others notice.
 //! [`KNOWN_FAULTS`] lists what these runs find and is not fixed yet.
 //!
 //! # Replay
@@ -35,8 +36,10 @@ mod archive;
 mod check;
 mod client;
 mod cluster;
+mod disk;
 mod exporter;
 mod faults;
+mod gray;
 mod history;
 mod host;
 mod known;
@@ -52,6 +55,7 @@ mod user;
 
 pub use self::{
     archive::run_archive,
+    gray::{GRAY_FAULTS, GrayFault, run_gray},
     sending::{SENDING_SCENARIOS, run_sending},
     teams::run_teams,
 };

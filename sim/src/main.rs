@@ -3,14 +3,18 @@
 
 use std::{env, process::ExitCode};
 
-use sim::{Outcome, SCENARIOS, SENDING_SCENARIOS, Scenario};
+use sim::{GRAY_FAULTS, Outcome, SCENARIOS, SENDING_SCENARIOS, Scenario};
 
 /// Returns `None` if no kind of run and no scenario has that `name`.
 fn simulate(seed: u64, name: Option<&str>) -> Option<Outcome> {
     let named = |all: &'static [Scenario]| all.iter().find(|scenario| Some(scenario.name) == name);
+    if let Some(fault) = GRAY_FAULTS.iter().find(|fault| Some(fault.name) == name) {
+        return Some(sim::run_gray(seed, Some(fault)));
+    }
     Some(match name {
         None => sim::run(seed, None),
         Some("archive") => sim::run_archive(seed),
+        Some("gray") => sim::run_gray(seed, None),
         Some("sending") => sim::run_sending(seed, None),
         Some("teams") => sim::run_teams(seed),
         Some(_) => match named(SENDING_SCENARIOS) {
@@ -26,8 +30,11 @@ fn main() -> ExitCode {
     let name = env::args().nth(2);
     let Some(outcome) = seed.and_then(|seed| simulate(seed, name.as_deref())) else {
         let scenarios = SENDING_SCENARIOS.iter().chain(SCENARIOS);
-        let names: Vec<_> = scenarios.map(|scenario| scenario.name).collect();
-        println!("usage: sim SEED [archive | sending | teams | SCENARIO]");
+        let names: Vec<_> = scenarios
+            .map(|scenario| scenario.name)
+            .chain(GRAY_FAULTS.iter().map(|fault| fault.name))
+            .collect();
+        println!("usage: sim SEED [archive | gray | sending | teams | SCENARIO]");
         println!("scenarios: {}", names.join(" "));
         return ExitCode::from(2);
     };

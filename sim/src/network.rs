@@ -3,6 +3,7 @@
 //! It behaves like TCP between machines. Bytes arrive in order, and a partition only delays them. What was sent to a paused
 //! process waits in its buffers. The connections of a host without power end when it is back.
 mod dns;
+mod impairment;
 mod pipe;
 
 use std::{
@@ -20,8 +21,10 @@ use parking_lot::Mutex;
 use runtime::{Connection, Listener};
 use tokio::sync::mpsc;
 
+pub(crate) use self::impairment::{Effect, Impairment, Paths};
 use self::{
     dns::Dns,
+    impairment::Ends,
     pipe::{End, Pipe, PipeId},
 };
 use crate::{host::Host, trace::Trace};
@@ -86,6 +89,7 @@ struct State {
     rng: Rng,
     trace: Trace,
     partitions: Vec<Partition>,
+    impairments: Vec<Impairment>,
     /// Two hosts between which connections fail at once.
     refusal: Option<[Host; 2]>,
     /// A host to which others cannot connect.
@@ -112,6 +116,7 @@ impl Network {
             rng: Rng::with_seed(seed),
             trace,
             partitions: Vec::new(),
+            impairments: Vec::new(),
             refusal: None,
             hidden: None,
             dns: Dns::default(),
@@ -171,6 +176,24 @@ impl Network {
         wakers.into_iter().for_each(Waker::wake);
     }
 
+    /// Starts an impairment, which ends by itself.
+    pub(crate) fn impair(&self, impairment: Impairment) {
+        let mut state = self.0.lock();
+        state.impairments.push(impairment);
+        let is_reset = |pipe: &&mut Pipe| {
+            impairment.effect == Effect::Refused && impairment.affects(pipe.ends)
+        };
+        let wakers = Vec::from_iter(
+            state
+                .pipes
+                .values_mut()
+                .filter(is_reset)
+                .flat_map(Pipe::reset),
+        );
+        drop(state);
+        wakers.into_iter().for_each(Waker::wake);
+    }
+
     /// Refuses new connections to `host`, which can still open its own. `None` ends that.
     pub(crate) fn hide(&self, host: Option<Host>) {
         self.0.lock().hidden = host;
@@ -205,6 +228,17 @@ impl Network {
         if is_partitioned(&state.partitions, from, to) {
             return Attempt::Lost;
         }
+        let ends = Ends {
+            client: from,
+            server: to,
+            port,
+        };
+        match state.impairment(ends).map(|impairment| impairment.effect) {
+            Some(Effect::Refused) => return Attempt::Refused,
+            Some(Effect::Delayed(_)) => {}
+            _ if !state.delay(ends, 0).is_zero() => return Attempt::Lost,
+            _ => {}
+        }
         let listener = state.listeners.get(&(to, port)).cloned();
         let is_refused =
             state.refusal == Some([from, to]) || (state.hidden == Some(to) && from != to);
@@ -214,7 +248,7 @@ impl Network {
         let [there, back] = [(from, to), (to, from)].map(|(from, to)| {
             state.last_pipe += 1;
             let id = state.last_pipe;
-            state.pipes.insert(id, Pipe::new(from, to));
+            state.pipes.insert(id, Pipe::new(from, to, ends));
             id
         });
         drop(state);
@@ -232,6 +266,25 @@ impl Network {
 }
 
 impl State {
+    fn impairment(&self, ends: Ends) -> Option<Impairment> {
+        let mut all = self.impairments.iter().copied();
+        all.find(|impairment| self.now < impairment.until && impairment.affects(ends))
+    }
+
+    /// Returns what an impairment adds to the latency of a message.
+    fn delay(&mut self, ends: Ends, n_bytes: usize) -> Duration {
+        let impairment = self.impairment(ends);
+        impairment.map_or(Duration::ZERO, |one| {
+            one.delay(n_bytes, self.now, &mut self.rng)
+        })
+    }
+
+    /// Returns when a message of `n_bytes` arrives that is sent into `pipe` now.
+    fn arrival(&mut self, pipe: PipeId, n_bytes: usize) -> Duration {
+        let ends = self.pipes.get(&pipe).map(|pipe| pipe.ends);
+        self.now + self.latency() + ends.map_or(Duration::ZERO, |ends| self.delay(ends, n_bytes))
+    }
+
     fn latency(&mut self) -> Duration {
         Duration::from_millis(self.rng.u64(LATENCY.0..=LATENCY.1))
     }

@@ -11,7 +11,7 @@ mod world;
 
 use tracing_subscriber::layer::SubscriberExt as _;
 
-pub(crate) use self::world::World;
+pub(crate) use self::{receiver::Receiver, world::World};
 use crate::{
     Outcome,
     cluster::{Cluster, Workload},

@@ -10,7 +10,7 @@ use std::{
 use bytes::Bytes;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 
-use super::Network;
+use super::{Ends, Network};
 use crate::host::Host;
 
 /// The bytes that a pipe holds before its writer has to wait.
@@ -23,6 +23,7 @@ pub(super) type PipeId = u64;
 pub(super) struct Pipe {
     pub(super) from: Host,
     pub(super) to: Host,
+    pub(super) ends: Ends,
     /// The messages on their way with the time of their arrival. `None` is the end of the stream.
     sent: VecDeque<(Duration, Option<Bytes>)>,
     arrived: VecDeque<Bytes>,
@@ -37,10 +38,11 @@ pub(super) struct Pipe {
 }
 
 impl Pipe {
-    pub(super) fn new(from: Host, to: Host) -> Self {
+    pub(super) fn new(from: Host, to: Host, ends: Ends) -> Self {
         Self {
             from,
             to,
+            ends,
             sent: VecDeque::new(),
             arrived: VecDeque::new(),
             n_bytes: 0,
@@ -99,7 +101,7 @@ impl End {
     /// Ends the outgoing stream.
     fn finish(&self) {
         let mut state = self.network.0.lock();
-        let at = state.now + state.latency();
+        let at = state.arrival(self.outgoing, 0);
         if let Some(pipe) = state.pipes.get_mut(&self.outgoing) {
             pipe.send(at, None);
         }
@@ -144,7 +146,7 @@ impl AsyncWrite for End {
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
         let mut state = self.network.0.lock();
-        let at = state.now + state.latency();
+        let at = state.arrival(self.outgoing, bytes.len());
         let state = &mut *state;
         let pipe = state.pipes.get_mut(&self.outgoing);
         let Some(pipe) = pipe.filter(|pipe| !pipe.is_reset) else {

@@ -27,7 +27,7 @@ pub(super) struct Repeat {
 }
 
 #[derive(Default)]
-pub(super) struct Receiver {
+pub(crate) struct Receiver {
     /// By timestamp. A sample that was refused only because of others in its request is not among them.
     pub(super) offers: BTreeMap<Series, BTreeMap<i64, Offer>>,
     /// When the exemplar with each value was accepted. It is empty if the exemplar came only with a refused sample.
@@ -35,7 +35,16 @@ pub(super) struct Receiver {
 }
 
 impl Receiver {
-    pub(super) fn receive(
+    /// Returns when a sample of `series` with one of the `timestamps` was first accepted.
+    pub(crate) fn arrival(&self, series: &Series, timestamps: std::ops::Range<i64>) -> Option<i64> {
+        let offers = self.offers.get(series)?.range(timestamps);
+        offers
+            .filter(|(_, offer)| !offer.is_refused)
+            .map(|(_, offer)| offer.arrived)
+            .min()
+    }
+
+    pub(crate) fn receive(
         &mut self,
         version: Version,
         body: &[u8],

@@ -1,0 +1,275 @@
+//! Judges a run with a sick machine. Times are milliseconds since the start of the run.
+use std::ops::Range;
+
+use super::{
+    CRASH_AFTER, Extent, Illness, Sickness,
+    users::{Attempt, N_PUSHED, READY},
+    world::Record,
+};
+use crate::{
+    Verdict,
+    client::{Answer, Samples, Series},
+    cluster::REPLICATION_FACTOR,
+    user::millis,
+};
+
+/// After this time of sickness, the users of the other machines notice nothing.
+pub(super) const GRACE: i64 = 45_000;
+/// The same for the receiver of remote write.
+const SENDING_GRACE: i64 = 90_000;
+/// The longest time of an undisturbed push or query.
+const MAX_LATENCY: i64 = 3_000;
+/// The longest time from a change of the targets to its notification: a scrape, an evaluation, and a takeover with another evaluation.
+const MAX_ALERT_DELAY: i64 = 30_000;
+/// The longest time from a scrape to the receiver.
+const MAX_SENDING_DELAY: i64 = 30_000;
+/// The time in which the leader notices a dead ingester and readmits a sick one.
+const READMISSION: i64 = 20_000;
+/// The groups of `sim/gray/rules.yml` that have alerts.
+const N_ALERTING_GROUPS: usize = 6;
+
+struct Evidence<'a> {
+    record: &'a Record,
+    sickness: &'a Sickness,
+    stored: &'a Answer,
+}
+
+pub(super) fn verdicts(record: &Record, sickness: &Sickness, stored: &Answer) -> Vec<Verdict> {
+    let evidence = Evidence {
+        record,
+        sickness,
+        stored,
+    };
+    let mut verdicts = vec![
+        evidence.acknowledged_samples(),
+        evidence.names(),
+        evidence.leases(),
+        evidence.error_pages(),
+    ];
+    if sickness.fault.extent == Extent::One {
+        verdicts.extend([
+            evidence.attempts("pushes", &record.pushes),
+            evidence.attempts("queries", &record.queries),
+            evidence.alerts(),
+            evidence.regular_series(),
+            evidence.sending(),
+        ]);
+    }
+    verdicts
+}
+
+impl Evidence<'_> {
+    /// Returns the time in which the machine is sick, and nobody else may notice it.
+    fn calm(&self) -> Range<i64> {
+        self.sickness.time.start + GRACE..self.sickness.time.end
+    }
+
+    fn series(&self, name: &str) -> impl Iterator<Item = (&Series, &Samples)> {
+        self.stored
+            .series
+            .iter()
+            .filter(move |(series, _)| series[0] == name)
+    }
+
+    /// No acknowledged sample is lost, whichever querier has taken it and when.
+    fn acknowledged_samples(&self) -> Verdict {
+        let mut verdict = Verdict::new("acknowledged pushes", 10);
+        for Attempt { querier, began, .. } in self
+            .record
+            .pushes
+            .iter()
+            .filter(|push| push.problem.is_none())
+        {
+            let own = self
+                .series("pushed")
+                .filter(|(series, _)| series[1] == querier.to_string());
+            let n_stored = own
+                .filter(|(_, samples)| samples.contains(&(*began, 1.0)))
+                .count();
+            verdict.judge(
+                (n_stored != N_PUSHED).then(|| {
+                    format!("the push at {began} to {querier} has left {n_stored} samples")
+                }),
+            );
+        }
+        verdict
+    }
+
+    fn attempts(&self, subject: &'static str, all: &[Attempt]) -> Verdict {
+        let mut verdict = Verdict::new(subject, 20);
+        for Attempt {
+            querier,
+            began,
+            took,
+            problem,
+        } in all
+        {
+            if self.calm().contains(began) && !self.sickness.affects(*querier) {
+                let problem = problem
+                    .clone()
+                    .or_else(|| (*took > MAX_LATENCY).then(|| format!("it took {took} ms")));
+                verdict.judge(
+                    problem.map(|problem| format!("{subject} at {began} to {querier}: {problem}")),
+                );
+            }
+        }
+        verdict
+    }
+
+    /// New alerts arrive, and firing ones never resolve.
+    fn alerts(&self) -> Verdict {
+        let mut verdict = Verdict::new("alerts", 2 * N_ALERTING_GROUPS);
+        for group in (0..N_ALERTING_GROUPS).map(|group| group.to_string()) {
+            let group = &group;
+            let of = |name: &'static str| {
+                self.record
+                    .notifications
+                    .iter()
+                    .filter(move |one| one.name() == name && one.labels["instance"] == *group)
+            };
+            let is_in_time =
+                of("Starts").any(|one| one.received_at <= self.calm().start + MAX_ALERT_DELAY);
+            verdict.judge(
+                (!is_in_time)
+                    .then(|| format!("the new alert of group {group} has not arrived in time")),
+            );
+
+            // An error page is a complete answer, which counts at once.
+            let since = match self.sickness.fault.illness {
+                Illness::Forbidden(_) => self.calm().start,
+                _ => millis(READY),
+            };
+            for one in of("Always") {
+                let is_false = (since..=one.received_at).contains(&one.ends_at);
+                verdict.judge(is_false.then(|| {
+                    format!(
+                        "{} has falsely resolved the alert of group {group} at {}",
+                        one.by, one.ends_at
+                    )
+                }));
+            }
+        }
+        verdict
+    }
+
+    /// Each target has the right `up` in each slot, and rules miss no evaluation.
+    fn regular_series(&self) -> Verdict {
+        let mut verdict = Verdict::new("series of scrapes and rules", 28);
+        // The last slots may still be open.
+        let time = self.calm().start..self.calm().end - 10_000;
+        for (series, samples) in self.series("up").chain(self.series("beat")) {
+            let (interval, expected) = match &*series[1] {
+                "roomy" => (10_000, 1.0),
+                "tight" => (5_000, 1.0),
+                "short" => (3_000, 1.0),
+                "hanging" => (10_000, 0.0),
+                "failing" | "closed" => (5_000, 0.0),
+                _ => (5_000, self.series("up").count() as f64),
+            };
+            let samples = Vec::from_iter(samples.iter().filter(|(at, _)| time.contains(at)));
+            let has_gap = samples
+                .windows(2)
+                .any(|pair| pair[1].0 - pair[0].0 >= 2 * interval);
+            let is_short = (samples.len() as i64) < (time.end - time.start) / interval - 1;
+            let is_wrong =
+                has_gap || is_short || samples.iter().any(|(_, value)| *value != expected);
+            verdict.judge(is_wrong.then(|| format!("{series:?} has {samples:?}")));
+        }
+        verdict
+    }
+
+    fn sending(&self) -> Verdict {
+        let mut verdict = Verdict::new("sent samples", 100);
+        let Range { start, end } = self.sickness.time;
+        for (series, samples) in self.series("one") {
+            for (at, _) in samples
+                .iter()
+                .filter(|(at, _)| (start..end - MAX_SENDING_DELAY).contains(at))
+            {
+                let deadline = (at + MAX_SENDING_DELAY).max(start + SENDING_GRACE);
+                // If two replicas have scraped a slot, the receiver may have the other row.
+                let slot = match &*series[1] {
+                    "roomy" => 9_500,
+                    "tight" => 4_500,
+                    _ => 2_700,
+                };
+                let arrival = self.record.receiver.arrival(series, at - slot..at + slot);
+                let is_late = arrival.is_none_or(|arrival| arrival > deadline);
+                verdict.judge(is_late.then(|| {
+                    format!(
+                        "the sample of {series:?} at {at} has reached the receiver at {arrival:?}"
+                    )
+                }));
+            }
+        }
+        verdict
+    }
+
+    /// The sick machine is named, and no other one.
+    fn names(&self) -> Verdict {
+        let mut verdict = Verdict::new("lists of members", 10);
+        let fault = self.sickness.fault;
+        let is_outlier = |id: &str| {
+            fault.extent != Extent::Everybody
+                && id.parse().is_ok_and(|host| self.sickness.affects(host))
+        };
+        for roll in &self.record.rolls {
+            let wronged = roll
+                .members
+                .iter()
+                .filter(|one| !one.aside.is_empty() && !is_outlier(&one.id));
+            verdict.judge(wronged.map(|one| {
+                format!(
+                    "{} is aside for {} at {}",
+                    one.id, one.aside[0].work, roll.at
+                )
+            }));
+        }
+        if let Some(work) = fault.named_for {
+            let members = self.record.rolls.iter().flat_map(|roll| &roll.members);
+            let is_named = members
+                .flat_map(|one| &one.aside)
+                .any(|aside| aside.work == work);
+            verdict.judge((!is_named).then(|| format!("nobody is named for {work}")));
+        }
+        verdict
+    }
+
+    /// Fewer ingesters lack a lease than there are copies.
+    fn leases(&self) -> Verdict {
+        let mut verdict = Verdict::new("counts of leases", 10);
+        let crash = self.sickness.time.start + millis(CRASH_AFTER);
+        for roll in &self.record.rolls {
+            let away = roll
+                .members
+                .iter()
+                .filter(|one| one.role == "ingester" && one.state != "active");
+            let away = Vec::from_iter(away.map(|one| &one.id));
+            verdict.judge_unless(
+                self.sickness.fault.extent == Extent::OneAndCrash
+                    && (crash..crash + READMISSION).contains(&roll.at),
+                (away.len() >= REPLICATION_FACTOR.get())
+                    .then(|| format!("{away:?} have no lease at {}", roll.at)),
+            );
+        }
+        verdict
+    }
+
+    /// While all machines are healthy, a target that answers with an error gets one request for each slot.
+    fn error_pages(&self) -> Verdict {
+        let mut verdict = Verdict::new("error pages", 1);
+        let healthy = millis(READY)..self.sickness.time.start;
+        for pair in self
+            .record
+            .failing_requests
+            .windows(2)
+            .filter(|pair| healthy.contains(&pair[1]))
+        {
+            verdict.judge(
+                (pair[1] - pair[0] < 3_000)
+                    .then(|| format!("an error page was fetched twice, at {pair:?}")),
+            );
+        }
+        verdict
+    }
+}
