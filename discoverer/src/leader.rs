@@ -72,13 +72,13 @@ impl Leader {
                 () = self.until_unreachable() => is_unreachable = true,
             }
             if is_unreachable {
-                warn!("no member reaches this leader, which lets another discoverer lead");
+                warn!("no majority reaches this leader, which lets another discoverer lead");
                 self.group.step_aside().await;
             }
         }
     }
 
-    /// Returns when nobody reaches this leader, and another one could be elected.
+    /// Returns when no majority reaches this leader, and another one could be elected.
     async fn until_unreachable(&self) {
         while !(self.leases.is_unreachable() && self.group.n_voters() > 2) {
             tokio::time::sleep(TICK).await;

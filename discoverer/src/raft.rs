@@ -10,7 +10,9 @@
 //! Messages of openraft travel as bytes inside our own messages. The rest of the crate uses
 //! [`Command`](crate::state::Command), [`Outcome`](crate::state::Outcome) and [`State`](crate::state::State).
 mod codec;
+mod election;
 mod group;
+mod leadership;
 mod log;
 mod machine;
 mod network;
@@ -20,7 +22,8 @@ mod server;
 mod types;
 mod voters;
 
-pub use group::{Group, GroupError, Leadership, WriteError};
+pub use group::{Group, GroupError, WriteError};
+pub use leadership::Leadership;
 pub use log::LOG as STORE_FAMILY;
 pub(crate) use recorded::has_configuration;
 pub use types::Peer;

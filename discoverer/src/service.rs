@@ -106,10 +106,11 @@ impl Service {
         }
     }
 
-    /// Records a call of the member `id`. That this discoverer reaches itself proves nothing.
+    /// Records a call of the member `id`. In a group, only the other discoverers count, since other members may share this machine.
     fn record_contact(&self, id: &str) {
-        if id != self.id {
-            self.leases.record_contact();
+        let n_needed = self.group.n_voters() / 2;
+        if id != self.id && (n_needed == 0 || self.group.is_voter(id)) {
+            self.leases.record_contact(id, n_needed);
         }
     }
 
@@ -142,6 +143,9 @@ impl cluster_server::Cluster for Service {
     ) -> Reply<v1::HeartbeatResponse> {
         self.check_leader()?;
         self.record_contact(&request.get_ref().id);
+        if !self.group.has_fresh_quorum() {
+            return Err(not_leader(None));
+        }
         self.renew_lease(request.get_ref()).map(Response::new)
     }
 
@@ -209,7 +213,7 @@ impl cluster_server::Cluster for Service {
         cluster::check_role(&request, role)?;
         if request.get_ref().leader_only {
             self.check_leader()?;
-            self.leases.record_contact();
+            self.record_contact("");
         }
         Ok(StateUpdates::new(self, request.into_inner()).into_response())
     }

@@ -28,10 +28,6 @@ macro_rules! known_faults {
 }
 
 known_faults! {
-    UNCALLABLE_LEADER {
-        effect: "A discoverer that nobody can call may lead for some seconds. If an ingester is down meanwhile, queries have warnings and rules wait.",
-        runs: ["0 discoverer-swaps-ip", "0 unreachable-leader"],
-    }
     REPLACED_DISK_WAITS {
         effect: "An ingester with a new disk waits until its old lease expires, anew after each election. A second fault meanwhile makes rules wait, or leaves a gap with a warning.",
         runs: ["2038", "2035"],

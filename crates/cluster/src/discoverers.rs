@@ -7,6 +7,7 @@ use proto::{
     v1::{self, cluster_client::ClusterClient},
 };
 use runtime::{Channels, TracedChannel};
+use tokio::sync::watch;
 use tonic::{Code, Status};
 
 use crate::MemberChannels as _;
@@ -16,6 +17,8 @@ pub type DiscovererClient = ClusterClient<TracedChannel>;
 
 /// How long a discoverer may take to answer before the next one is asked.
 const ATTEMPT: Duration = Duration::from_secs(2);
+/// The same for a reload, which checks and commits files of any size.
+const RELOAD_ATTEMPT: Duration = Duration::from_secs(30);
 /// How many redirects to another leader are followed: during elections, discoverers may name each other.
 const REDIRECTS: usize = 3;
 
@@ -27,6 +30,8 @@ pub struct Discoverers {
     pub(crate) ingesters: Arc<[String]>,
     pub(crate) channels: Channels,
     leader: Arc<Mutex<Option<String>>>,
+    /// The version of the state that the leader has named in its last answer to a heartbeat.
+    pub(crate) committed: watch::Sender<u64>,
 }
 
 impl Discoverers {
@@ -37,6 +42,7 @@ impl Discoverers {
             ingesters: Arc::default(),
             channels,
             leader: Arc::default(),
+            committed: watch::Sender::new(0),
         }
     }
 
@@ -102,6 +108,20 @@ impl Discoverers {
         }
     }
 
+    /// Makes the leader read its configuration files. Returns the version of the configuration in use.
+    ///
+    /// # Errors
+    /// The error of the leader; UNAVAILABLE if no discoverer leads or answers.
+    pub async fn reload(&self) -> Result<u64, Status> {
+        let reload =
+            |mut leader: DiscovererClient| async move { leader.reload(v1::ReloadRequest {}).await };
+        Ok(self
+            .on_leader_within(RELOAD_ATTEMPT, reload)
+            .await?
+            .into_inner()
+            .version)
+    }
+
     /// Makes `call` on the leader, which it finds by asking the last known leader and then each discoverer.
     ///
     /// `call` must return an answer or open a stream within 2 s; the stream may last longer.
@@ -112,13 +132,24 @@ impl Discoverers {
     where
         F: Future<Output = Result<T, Status>>,
     {
+        self.on_leader_within(ATTEMPT, call).await
+    }
+
+    async fn on_leader_within<T, F>(
+        &self,
+        limit: Duration,
+        call: impl Fn(DiscovererClient) -> F,
+    ) -> Result<T, Status>
+    where
+        F: Future<Output = Result<T, Status>>,
+    {
         let mut last = "no discoverer addresses are configured".to_owned();
         let mut unimplemented = None;
         let known = self.leader.lock().clone();
         for first in known.into_iter().chain(self.addresses.iter().cloned()) {
             let mut address = first;
             for _ in 0..=REDIRECTS {
-                let attempt = tokio::time::timeout(ATTEMPT, call(self.client(&address)?)).await;
+                let attempt = tokio::time::timeout(limit, call(self.client(&address)?)).await;
                 let status = match attempt {
                     Ok(Ok(answer)) => {
                         *self.leader.lock() = Some(address);

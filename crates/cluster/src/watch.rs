@@ -1,4 +1,4 @@
-//! Follows the state of the cluster: one discoverer at a time, the next one when a stream ends, and the ingesters while none answers.
+//! Follows the state of the cluster: one discoverer at a time, the next one when a stream ends or lags, and the ingesters while none answers.
 use std::{sync::Arc, time::Duration};
 
 use futures::{Stream, StreamExt as _, stream};
@@ -12,6 +12,10 @@ use crate::{Cluster, Discoverers, Past, cache};
 
 /// The pause before the next discoverer is watched.
 const RETRY: Duration = Duration::from_millis(250);
+/// How long a discoverer may take to send a state that the leader has.
+const MIN_PATIENCE: Duration = Duration::from_secs(2);
+/// That time doubles up to this one while no discoverer keeps it, since the state may be large.
+const MAX_PATIENCE: Duration = Duration::from_secs(64);
 /// The least time between two requests to the ingesters.
 const CACHE_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -35,13 +39,21 @@ pub(crate) fn follow_after(
     tasks.spawn_until_stopped("cluster watch", async move {
         let (unanswered, channels) = (Notify::new(), &discoverers.channels);
         let watch = async {
+            let mut patience = MIN_PATIENCE;
             for address in discoverers.addresses().iter().cycle() {
-                let ended = match open(&discoverers, address, role).await {
-                    Ok(states) => publish(states, address, &past, channels, &to).await,
-                    Err(status) => {
-                        unanswered.notify_one();
-                        status
+                let follow = async {
+                    match open(&discoverers, address, role).await {
+                        Ok(states) => publish(states, address, &past, channels, &to).await,
+                        Err(status) => {
+                            unanswered.notify_one();
+                            status
+                        }
                     }
+                };
+                let ended = tokio::select! {
+                    biased;
+                    ended = follow => ended,
+                    () = until_behind(&discoverers, &to, &mut patience) => Status::unavailable("it lags behind the leader"),
                 };
                 debug!(%address, error = ended.message(), "cluster watch ended");
                 tokio::time::sleep(RETRY).await;
@@ -61,6 +73,26 @@ pub(crate) fn follow_after(
         tokio::join!(biased; watch, ask_ingesters);
     });
     cluster
+}
+
+/// Returns when a state of the leader has not been published within `patience`.
+async fn until_behind(
+    discoverers: &Discoverers,
+    published: &watch::Sender<Arc<Cluster>>,
+    patience: &mut Duration,
+) {
+    let (mut committed, mut states) = (discoverers.committed.subscribe(), published.subscribe());
+    loop {
+        let version = *committed.borrow_and_update();
+        let arrival = states.wait_for(|state| state.version >= version);
+        if tokio::time::timeout(*patience, arrival).await.is_err() {
+            *patience = MAX_PATIENCE.min(*patience * 2);
+            return;
+        }
+        *patience = MIN_PATIENCE;
+        // This cannot fail, since `discoverers` has the sender.
+        let _ = committed.changed().await;
+    }
 }
 
 /// Opens the stream of the discoverer at `address`.

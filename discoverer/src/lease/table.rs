@@ -1,5 +1,5 @@
 //! The leases of the current leadership, and the time that the leader has observed.
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use model::protocol::HEARTBEAT;
 use parking_lot::Mutex;
@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use super::Leases;
 
-/// A leader that nobody has called for this long is unreachable or was paused. The silence of members says nothing about them then.
+/// A leader that no majority has called for this long is unreachable or was paused. The silence of members says nothing about them then.
 const MAX_SILENCE: Duration = HEARTBEAT.saturating_mul(2);
 
 /// The leases, shared with the gRPC service. Clones share one table.
@@ -16,7 +16,9 @@ pub(crate) struct LeaseTable(Arc<Mutex<Table>>);
 
 struct Table {
     leases: Leases,
-    /// When another process has last called, or the leadership started.
+    /// When each of the recent callers has last called.
+    callers: BTreeMap<String, Instant>,
+    /// When enough others have last called, or the leadership started.
     contacted_at: Instant,
     /// The observed time up to then.
     observed: Duration,
@@ -26,6 +28,7 @@ impl Table {
     fn new() -> Self {
         Self {
             leases: Leases::default(),
+            callers: BTreeMap::new(),
             contacted_at: Instant::now(),
             observed: Duration::ZERO,
         }
@@ -51,13 +54,19 @@ impl LeaseTable {
         *self.0.lock() = Table::new();
     }
 
-    /// Records that another process has reached this leader.
-    pub(crate) fn record_contact(&self) {
+    /// Records that `caller` has reached this leader, which counts as reachable while `n_needed` different callers do.
+    pub(crate) fn record_contact(&self, caller: &str, n_needed: usize) {
         let mut table = self.0.lock();
-        (table.observed, table.contacted_at) = (table.now(), Instant::now());
+        if n_needed > 1 {
+            table.callers.retain(|_, at| at.elapsed() < MAX_SILENCE);
+            table.callers.insert(caller.to_owned(), Instant::now());
+        }
+        if n_needed <= table.callers.len().max(1) {
+            (table.observed, table.contacted_at) = (table.now(), Instant::now());
+        }
     }
 
-    /// Returns true if no other process has called for so long that another discoverer should lead.
+    /// Returns true if no majority has called for so long that another discoverer should lead.
     pub(crate) fn is_unreachable(&self) -> bool {
         self.0.lock().silence() > MAX_SILENCE + HEARTBEAT
     }
@@ -91,9 +100,21 @@ mod tests {
         advance(Duration::from_secs(3600)).await;
         assert_eq!(state(), (LeaseStatus::Valid, true));
         for expected in [LeaseStatus::Valid, LeaseStatus::Valid, LeaseStatus::Expired] {
-            table.record_contact();
+            table.record_contact("b", 1);
             advance(HEARTBEAT).await;
             assert_eq!(state(), (expected, false));
         }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn one_caller_is_no_majority_of_five() {
+        let table = LeaseTable::new();
+        for _ in 0..4 {
+            advance(HEARTBEAT).await;
+            table.record_contact("b", 2);
+        }
+        assert!(table.is_unreachable());
+        table.record_contact("c", 2);
+        assert!(!table.is_unreachable());
     }
 }

@@ -2,9 +2,8 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use openraft::{
-    Config, Raft, ServerState, SnapshotPolicy,
+    Config, Raft, SnapshotPolicy, Vote,
     error::{ClientWriteError, Fatal, InitializeError, RaftError},
-    metrics::RaftMetrics,
     storage::RaftLogStorage as _,
 };
 use proto::{MAX_MESSAGE_BYTES, v1::raft_server::RaftServer};
@@ -14,7 +13,9 @@ use tokio::sync::watch;
 use tracing::{info, warn};
 
 use super::{
-    log::{LogError, LogStore},
+    election::Elections,
+    leadership::{self, Leadership, Quorum},
+    log::{LogError, LogStore, StorageResult},
     machine::StateMachine,
     network::PeerClients,
     newcomer::Newcomer,
@@ -33,8 +34,6 @@ const HEARTBEAT_MILLIS: u64 = 200;
 /// 1,400 ms after the last heartbeat. If two candidates split the vote, each retries within another 600 ms. A new
 /// leader is thus elected within 2 s.
 const ELECTION_TIMEOUT_MILLIS: (u64, u64) = (480, 550);
-/// A leader steps down if no quorum has acknowledged it for this long, in milliseconds.
-const LEADER_TIMEOUT_MILLIS: u64 = 1500;
 /// How long a leader that steps aside leaves the others for their election.
 const TIME_ASIDE: Duration = Duration::from_secs(3);
 /// Log entries between two snapshots, and the number kept for followers that lag behind.
@@ -47,21 +46,11 @@ const VOTER_INTERVAL: Duration = Duration::from_secs(1);
 pub struct Group {
     raft: Raft<TypeConfig>,
     newcomer: Newcomer,
+    elections: Elections,
+    quorum: Quorum,
     peers: Arc<Vec<Peer>>,
     state: watch::Receiver<Arc<State>>,
     leadership: watch::Receiver<Leadership>,
-}
-
-/// The leader of the Raft group, as this discoverer sees it.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub enum Leadership {
-    /// No leader is known.
-    #[default]
-    Nobody,
-    /// Another discoverer leads.
-    Other(Peer),
-    /// This discoverer leads, in this Raft term.
-    Own(u64),
 }
 
 /// Why the Raft group could not be started, or stopped.
@@ -131,8 +120,11 @@ impl Group {
             addresses: Arc::new(nodes(&peers).map(|(n, peer)| (n, peer.grpc)).collect()),
         };
         let own = Peer::number(id);
+        if peers.len() > 1 {
+            forget_own_lead(&mut log, own).await.map_err(Fatal::from)?;
+        }
         let config = Arc::new(config(election_timeout(own, components)));
-        let raft = Raft::new(own, config, clients, log, machine).await?;
+        let raft = Raft::new(own, config, clients.clone(), log, machine).await?;
         let first = peers.iter().map(|peer| &*peer.id).min() == Some(id);
         if first && !raft.is_initialized().await? {
             match raft.initialize(BTreeMap::from_iter(nodes(&peers))).await {
@@ -146,8 +138,17 @@ impl Group {
             }
         }
         let peers = Arc::new(peers);
-        let leadership = watch_leadership(&raft, own, Arc::clone(&peers), tasks);
+        let quorum = Quorum::default();
+        let leadership = leadership::watch(&raft, Arc::clone(&peers), quorum.clone(), tasks);
+        let elections = Elections {
+            raft: raft.clone(),
+            clients,
+            leadership: leadership.clone(),
+            heard_at: Arc::default(),
+        };
         let group = Self {
+            elections,
+            quorum,
             raft,
             newcomer,
             peers,
@@ -160,6 +161,7 @@ impl Group {
                 biased;
                 () = stop.cancelled() => {}
                 () = member.maintain_membership() => {}
+                () = member.elections.run() => {}
             }
             if let Err(error) = member.raft.shutdown().await {
                 warn!(%error, "raft shutdown failed");
@@ -172,9 +174,14 @@ impl Group {
     /// Returns the gRPC service that other discoverers call.
     pub fn service(&self) -> RaftServer<impl proto::v1::raft_server::Raft> {
         let (raft, newcomer) = (self.raft.clone(), self.newcomer.clone());
-        RaftServer::new(Server { raft, newcomer })
-            .max_decoding_message_size(MAX_MESSAGE_BYTES)
-            .max_encoding_message_size(MAX_MESSAGE_BYTES)
+        let elections = self.elections.clone();
+        RaftServer::new(Server {
+            raft,
+            newcomer,
+            elections,
+        })
+        .max_decoding_message_size(MAX_MESSAGE_BYTES)
+        .max_encoding_message_size(MAX_MESSAGE_BYTES)
     }
 
     /// Returns the committed state, as far as it has been applied here.
@@ -225,6 +232,16 @@ impl Group {
             .count()
     }
 
+    pub(crate) fn is_voter(&self, id: &str) -> bool {
+        let voters = Arc::clone(&self.raft.metrics().borrow().membership_config);
+        voters.voter_ids().any(|voter| voter == Peer::number(id))
+    }
+
+    /// Returns true if no other discoverer can have led for more than a moment.
+    pub(crate) fn has_fresh_quorum(&self) -> bool {
+        self.quorum.is_fresh() || self.n_voters() == 1
+    }
+
     /// Sends no heartbeats until the others have elected a leader. Openraft cannot hand the lead over.
     pub(crate) async fn step_aside(&self) {
         self.raft.runtime_config().heartbeat(false);
@@ -249,6 +266,20 @@ impl Group {
             }
             tokio::time::sleep(VOTER_INTERVAL).await;
         }
+    }
+}
+
+/// Makes a former leader start as a follower. Openraft would let it go on without an election, although its peers may not know its new address.
+async fn forget_own_lead(log: &mut LogStore, own: u64) -> StorageResult<()> {
+    match log.read_vote().await? {
+        Some(vote) if vote.committed && vote.leader_id.voted_for() == Some(own) => {
+            log.save_vote(&Vote {
+                committed: false,
+                ..vote
+            })
+            .await
+        }
+        _ => Ok(()),
     }
 }
 
@@ -278,81 +309,8 @@ fn config(election_timeout: u64) -> Config {
         install_snapshot_timeout: 10_000,
         snapshot_policy: SnapshotPolicy::LogsSinceLast(SNAPSHOT_INTERVAL),
         max_in_snapshot_log_to_keep: SNAPSHOT_INTERVAL,
+        // `Elections` enables it after a pre-vote.
+        enable_elect: false,
         ..Config::default()
-    }
-}
-
-/// Starts a task that reports changes of the leader. The task fails if openraft stops by itself.
-fn watch_leadership(
-    raft: &Raft<TypeConfig>,
-    own: u64,
-    peers: Arc<Vec<Peer>>,
-    tasks: &mut Tasks,
-) -> watch::Receiver<Leadership> {
-    let mut metrics = raft.metrics();
-    let (to, leadership) = watch::channel(Leadership::Nobody);
-    tasks.spawn("raft leadership", move |stop| async move {
-        loop {
-            let (now, running) = {
-                let metrics = metrics.borrow_and_update();
-                let now = leader(&metrics, own, &peers);
-                // A new leader first applies its whole log: with an old state it would remove targets from ingesters.
-                let begins = matches!(now, Leadership::Own(_)) && *to.borrow() != now;
-                let applied = metrics.last_applied.map(|id| id.index);
-                let is_behind = begins && applied < metrics.last_log_index;
-                let now = if is_behind { Leadership::Nobody } else { now };
-                (now, metrics.running_state.clone())
-            };
-            if let Err(fatal @ (Fatal::StorageError(_) | Fatal::Panicked)) = running {
-                return Err(GroupError::Stopped(Box::new(fatal)));
-            }
-            to.send_if_modified(|current| {
-                let changed = *current != now;
-                if changed {
-                    let leader = match &now {
-                        Leadership::Nobody => "none",
-                        Leadership::Other(peer) => peer.id.as_str(),
-                        Leadership::Own(_) => "self",
-                    };
-                    info!(leader, "leader changed");
-                    *current = now;
-                }
-                changed
-            });
-            tokio::select! {
-                biased;
-                () = stop.cancelled() => return Ok(()),
-                changed = metrics.changed() => if changed.is_err() {
-                    return Ok(());
-                },
-                // The time since the last quorum grows without a change of the metrics.
-                () = tokio::time::sleep(Duration::from_millis(LEADER_TIMEOUT_MILLIS)) => {}
-            }
-        }
-    });
-    leadership
-}
-
-fn leader(metrics: &RaftMetrics<u64, Peer>, own: u64, peers: &[Peer]) -> Leadership {
-    let Some(leader) = metrics.current_leader else {
-        return Leadership::Nobody;
-    };
-    if leader != own {
-        // The configured address takes precedence over the one in the Raft membership.
-        let configured = peers.iter().find(|p| Peer::number(&p.id) == leader);
-        let recorded = metrics.membership_config.membership().get_node(&leader);
-        let peer = configured.or(recorded);
-        return peer.map_or(Leadership::Nobody, |p| Leadership::Other(p.clone()));
-    }
-    let is_single = metrics.membership_config.voter_ids().count() == 1;
-    // After a restart, a former leader may still see itself as the leader while the others have elected a new one.
-    let has_quorum = is_single
-        || metrics
-            .millis_since_quorum_ack
-            .is_some_and(|ms| ms < LEADER_TIMEOUT_MILLIS);
-    if metrics.state == ServerState::Leader && has_quorum {
-        Leadership::Own(metrics.current_term)
-    } else {
-        Leadership::Nobody
     }
 }

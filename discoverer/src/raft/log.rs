@@ -27,6 +27,8 @@ use super::{
 /// The column family of the log. Every store of a discoverer has it.
 pub const LOG: &str = "raft-log";
 pub(crate) const META: &str = "raft-meta";
+/// A call to a follower ends with the entry that exceeds this size.
+pub(super) const APPENDED_BYTES: usize = 1 << 20;
 const VOTE: &[u8] = b"vote";
 const COMMITTED: &[u8] = b"committed";
 const PURGED: &[u8] = b"purged";
@@ -89,6 +91,26 @@ impl LogStore {
         repair.await
     }
 
+    /// Reads the entries of `range`, up to the one that exceeds `max_bytes`.
+    async fn entries(
+        &self,
+        range: KeyRange,
+        max_bytes: usize,
+    ) -> StorageResult<Vec<Entry<TypeConfig>>> {
+        let read = self.run(move |store| {
+            let (mut entries, mut n_bytes) = (Vec::new(), 0);
+            let mut stored = store.scan(LOG, range)?;
+            while n_bytes < max_bytes
+                && let Some((_, bytes)) = stored.next().transpose()?
+            {
+                n_bytes += bytes.len();
+                entries.push(decode(&bytes)?);
+            }
+            Ok(entries)
+        });
+        read.await.map_err(|e| StorageIOError::read_logs(&e).into())
+    }
+
     async fn meta<T: DeserializeOwned + Send + 'static>(
         &self,
         key: &'static [u8],
@@ -147,15 +169,16 @@ impl RaftLogReader<TypeConfig> for LogStore {
         &mut self,
         range: R,
     ) -> StorageResult<Vec<Entry<TypeConfig>>> {
-        let range = keys(&range);
-        let read = self.run(move |store| {
-            let mut entries = Vec::new();
-            for entry in store.scan(LOG, range)? {
-                entries.push(decode(&entry?.1)?);
-            }
-            Ok(entries)
-        });
-        read.await.map_err(|e| StorageIOError::read_logs(&e).into())
+        self.entries(keys(&range), usize::MAX).await
+    }
+
+    /// Openraft reads these entries again for each attempt to reach a follower that is down.
+    async fn limited_get_log_entries(
+        &mut self,
+        start: u64,
+        end: u64,
+    ) -> StorageResult<Vec<Entry<TypeConfig>>> {
+        self.entries(keys(&(start..end)), APPENDED_BYTES).await
     }
 }
 

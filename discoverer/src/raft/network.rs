@@ -21,33 +21,44 @@ use tonic::{Response, Status};
 
 use super::{
     codec::{decode, encode},
+    log::APPENDED_BYTES,
     types::{Peer, TypeConfig},
 };
 
 /// Time before an unreachable peer is called again.
 const RETRY: Duration = Duration::from_millis(200);
-/// A call ends with the entry that exceeds this size.
-const APPENDED_BYTES: usize = 1 << 20;
 /// How long a call may take for each [`APPENDED_BYTES`], and at least.
 const APPEND_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Creates clients of peers.
+#[derive(Clone)]
 pub(crate) struct PeerClients {
     pub(crate) channels: Channels,
     /// The configured addresses, which take precedence over those in the Raft membership.
     pub(crate) addresses: Arc<BTreeMap<u64, String>>,
 }
 
-impl RaftNetworkFactory<TypeConfig> for PeerClients {
-    type Network = PeerClient;
+impl PeerClients {
+    /// Returns a client for the calls that are not openraft's.
+    pub(super) fn of(&self, peer: &Peer) -> Result<RaftClient<TracedChannel>, Status> {
+        self.link(Peer::number(&peer.id), peer).client()
+    }
 
-    async fn new_client(&mut self, target: u64, peer: &Peer) -> PeerClient {
-        let link = Link {
+    fn link(&self, target: u64, peer: &Peer) -> Link {
+        Link {
             target,
             callee: peer.callee(),
             address: self.addresses.get(&target).unwrap_or(&peer.grpc).clone(),
             channels: self.channels.clone(),
-        };
+        }
+    }
+}
+
+impl RaftNetworkFactory<TypeConfig> for PeerClients {
+    type Network = PeerClient;
+
+    async fn new_client(&mut self, target: u64, peer: &Peer) -> PeerClient {
+        let link = self.link(target, peer);
         PeerClient { link, append: None }
     }
 }
@@ -87,16 +98,13 @@ fn last_entry(request: &AppendEntriesRequest<TypeConfig>) -> Option<LogId<u64>> 
 }
 
 impl Link {
-    /// Starts to send the first entries of `request`.
-    fn append(self, mut request: AppendEntriesRequest<TypeConfig>) -> Append {
-        let mut n_bytes = 0;
-        request.entries.retain(|entry: &Entry<TypeConfig>| {
-            let has_room = n_bytes < APPENDED_BYTES;
-            if has_room && let EntryPayload::Normal(command) = &entry.payload {
-                n_bytes += command.0.len();
-            }
-            has_room
-        });
+    /// Starts to send `request`.
+    fn append(self, request: AppendEntriesRequest<TypeConfig>) -> Append {
+        let size = |entry: &Entry<TypeConfig>| match &entry.payload {
+            EntryPayload::Normal(command) => command.0.len(),
+            EntryPayload::Blank | EntryPayload::Membership(_) => 0,
+        };
+        let n_bytes: usize = request.entries.iter().map(size).sum();
         let (vote, previous, last) = (request.vote, request.prev_log_id, last_entry(&request));
         let response = tokio::spawn(async move {
             let call = self.call(&request, |mut client, message| async move {

@@ -1,14 +1,15 @@
 //! The server side of calls between discoverers.
 use openraft::{
     Raft,
-    raft::{AppendEntriesRequest, VoteRequest},
+    raft::{AppendEntriesRequest, AppendEntriesResponse, VoteRequest},
 };
-use proto::v1::{RaftMessage, Role, raft_server};
+use proto::v1::{PingMessage, PreVoteRequest, PreVoteResponse, RaftMessage, Role, raft_server};
 use serde::{Serialize, de::DeserializeOwned};
 use tonic::{Request, Response, Status};
 
 use super::{
     codec::{decode, encode},
+    election::Elections,
     newcomer::Newcomer,
     types::TypeConfig,
 };
@@ -17,6 +18,7 @@ use super::{
 pub(super) struct Server {
     pub(super) raft: Raft<TypeConfig>,
     pub(super) newcomer: Newcomer,
+    pub(super) elections: Elections,
 }
 
 type Reply = Result<Response<RaftMessage>, Status>;
@@ -38,6 +40,9 @@ impl raft_server::Raft for Server {
         let request: AppendEntriesRequest<TypeConfig> = read(message)?;
         let committed = request.leader_commit.map(|id| id.index);
         let response = self.raft.append_entries(request).await;
+        if !matches!(response, Err(_) | Ok(AppendEntriesResponse::HigherVote(_))) {
+            self.elections.hear_leader();
+        }
         let applied = (self.raft.metrics().borrow().last_applied).map(|id| id.index);
         let saved = self.newcomer.follow(committed, applied).await;
         saved.map_err(|e| Status::internal(e.to_string()))?;
@@ -52,6 +57,20 @@ impl raft_server::Raft for Server {
             return Err(Status::unavailable(why));
         }
         respond(&self.raft.vote(request).await)
+    }
+
+    async fn pre_vote(
+        &self,
+        request: Request<PreVoteRequest>,
+    ) -> Result<Response<PreVoteResponse>, Status> {
+        cluster::check_role(&request, Role::Discoverer)?;
+        Ok(Response::new(
+            self.elections.answer(request.into_inner()).await,
+        ))
+    }
+
+    async fn ping(&self, _: Request<PingMessage>) -> Result<Response<PingMessage>, Status> {
+        Ok(Response::new(PingMessage {}))
     }
 
     async fn install_snapshot(&self, message: Request<RaftMessage>) -> Reply {

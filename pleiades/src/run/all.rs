@@ -194,10 +194,7 @@ async fn reload_on_hangup(
             () = stop.cancelled() => return,
             received = hangup.recv() => if received.is_none() { return },
         }
-        let reload = discoverers.on_leader(|mut client| async move {
-            client.reload(proto::v1::ReloadRequest {}).await
-        });
-        match reload.await {
+        match discoverers.reload().await {
             Ok(_) => info!("configuration reloaded"),
             Err(status) => warn!(
                 error = status.message(),

@@ -1,9 +1,8 @@
 //! The guarantees for answers as a whole: only faults cause warnings and errors, and the strategy of a query changes nothing.
-use super::{Demand, Evidence, Verdict};
+use super::{Evidence, Verdict};
 use crate::{
     client::Answer,
     exporter::CLOCK,
-    known::UNCALLABLE_LEADER,
     user::{Agreement, millis},
 };
 
@@ -23,13 +22,7 @@ pub(super) fn check_warnings(evidence: &Evidence<'_>) -> Verdict {
         let violation =
             (!query.is_complete()).then(|| format!("{query}: no fault explains {warnings:?}"));
         let is_lost = evidence.outages.is_lost(query.time().end);
-        let may_lack_data = evidence.may_lack_data(query);
-        let demand = if may_lack_data && evidence.outages.has_uncallable_leader(&query.time()) {
-            Demand::Known(UNCALLABLE_LEADER)
-        } else {
-            Demand::unless(is_lost || may_lack_data)
-        };
-        verdict.judge_by(demand, violation);
+        verdict.judge_unless(is_lost || evidence.may_lack_data(query), violation);
     }
     if let Some(last) = seen.queries.last() {
         let warnings = last.answer.as_ref().map(|answer| &answer.warnings);

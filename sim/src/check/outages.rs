@@ -23,8 +23,6 @@ const RENEW_LEASE: i64 = 8_000;
 const RETURN: i64 = 4_000;
 /// The time in which every target is scraped again after disks were replaced.
 const RESCRAPE: i64 = 10_000;
-/// The time until a leader that nobody reaches is replaced, and the next one has confirmed the coverage.
-const STEP_ASIDE: i64 = 12_000;
 /// The time for which a querier hardly waits for an ingester that has failed.
 const SUSPECTED: i64 = 10_000;
 
@@ -120,13 +118,6 @@ impl Outages {
     /// Returns true if a fault may be unrepaired during `time`.
     pub(super) fn is_degraded(&self, time: &Range<i64>) -> bool {
         self.degraded.iter().any(|other| overlap(other, time))
-    }
-
-    pub(super) fn has_uncallable_leader(&self, time: &Range<i64>) -> bool {
-        self.faults
-            .iter()
-            .filter_map(uncallable_leader)
-            .any(|other| overlap(&other, time))
     }
 
     /// Returns true if a query during `time` may go on without an ingester that has lost its lease or has just failed.
@@ -229,18 +220,7 @@ fn degradation(fault: &Fault, faults: &[Fault]) -> Option<Range<i64>> {
         }),
         Victim::Querier(_) | Victim::Ruler(_) => false,
     };
-    degrades
-        .then(|| time_of(fault, REPAIR))
-        .or_else(|| uncallable_leader(fault))
-}
-
-/// Returns the time in which the victim of `fault` may lead, although nobody can call it.
-fn uncallable_leader(fault: &Fault) -> Option<Range<i64>> {
-    match (fault.kind, fault.victim) {
-        (Kind::NewAddress, _) => Some(millis(fault.from)..millis(fault.from) + STEP_ASIDE),
-        (Kind::SwappedIp, Victim::Discoverer(_)) => Some(downtime(fault)),
-        _ => None,
-    }
+    degrades.then(|| time_of(fault, REPAIR))
 }
 
 #[cfg(test)]

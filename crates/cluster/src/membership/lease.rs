@@ -93,6 +93,9 @@ impl Holder {
                             self.team_series.send_replace(Some(series));
                         }
                         let version = answer.version;
+                        self.discoverers.committed.send_if_modified(|known| {
+                            version != u64::MAX && std::mem::replace(known, version) != version
+                        });
                         self.renewed.send_replace(Some(Renewal {
                             sent_at,
                             version,

@@ -6,7 +6,6 @@ use axum::{
     http::StatusCode,
     response::{IntoResponse as _, Response},
 };
-use proto::v1;
 
 use crate::api::Api;
 
@@ -19,13 +18,9 @@ pub(crate) async fn reload(State(api): State<Arc<Api>>) -> Response {
     if !api.settings.enable_lifecycle {
         return DISABLED.into_response();
     }
-    let reload = |mut leader: cluster::DiscovererClient| async move {
-        leader.reload(v1::ReloadRequest {}).await
-    };
-    match api.discoverers.on_leader(reload).await {
-        Ok(reloaded) => {
+    match api.discoverers.reload().await {
+        Ok(version) => {
             // The next request to this querier sees the new configuration.
-            let version = reloaded.into_inner().version;
             let mut cluster = api.engine.view.cluster.clone();
             let arrived =
                 cluster.wait_for(|c| c.config.as_ref().is_some_and(|c| c.version >= version));
