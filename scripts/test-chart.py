@@ -157,6 +157,7 @@ def check_refused_upgrades(release: Release) -> None:
         # It refuses only the pods.
         ("--set ingester.containerSecurityContext.allowPrivilegeEscalation=true", "violates PodSecurity"),
         ("--set ingester.priorityClassName=missing", "no PriorityClass with name missing"),
+        ("--set priorityClassName=missing", "no PriorityClass with name missing"),
     ]:
         result = release.upgrade_with_job(f"{larger} {flags}")
         assert (release.uids("statefulsets"), specs()) == (sets, before), result

@@ -230,7 +230,7 @@ discovery: Arc::new(discovery::Metrics::new(r)),
             if leads && member.away_since().is_some() {
                 let labels = MemberLabels {
                     member: member.id.clone(),
-                    role: cluster::role_name(member.role).unwrap_or_default(),
+                    role: cluster::role_label(member.role),
                 };
                 self.missing_members.get_or_create(&labels).set(1);
             }

@@ -27,6 +27,8 @@ const WAITING_QUERY: &str = "pleiades_ruler_waiting_rules";
 
 /// Starts and ends the tasks of groups as the configuration and the rulers change.
 pub(crate) struct Scheduler {
+    /// The name of this ruler.
+    id: String,
     evaluator: Arc<Evaluator>,
     presence: watch::Receiver<v1::Presence>,
     peers: watch::Receiver<Peers>,
@@ -38,11 +40,13 @@ pub(crate) struct Scheduler {
 
 impl Scheduler {
     pub(crate) fn new(
+        id: String,
         evaluator: Evaluator,
         presence: watch::Receiver<v1::Presence>,
         peers: watch::Receiver<Peers>,
     ) -> Self {
         Self {
+            id,
             evaluator: Arc::new(evaluator),
             presence,
             peers,
@@ -172,7 +176,7 @@ impl Scheduler {
         evaluator.metrics.waiting_rules.set(waiting.count() as i64);
         evaluator.notify(
             alert
-                .update(&rules, evaluator.now(), &evaluator.external_url())
+                .update(&self.id, &rules, evaluator.now(), &evaluator.external_url())
                 .as_slice(),
             WAITING_QUERY,
         );

@@ -93,7 +93,12 @@ pub fn run(
             stop: shutdown,
         };
         let pulse = Arc::clone(&evaluator.pulse);
-        let scheduler = Scheduler::new(evaluator, presence.subscribe(), peers.subscribe());
+        let scheduler = Scheduler::new(
+            id.clone(),
+            evaluator,
+            presence.subscribe(),
+            peers.subscribe(),
+        );
         let reporter = Reporter {
             id: id.clone(),
             membership,

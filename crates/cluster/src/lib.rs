@@ -49,7 +49,7 @@ pub use ingester_client::{
 pub use local_ingester::LocalIngester;
 pub use membership::{Load, Membership};
 pub use reads::{Aggregation, Division, Pin, ReadBatch, ReadBatches, ReadMode, SummaryRequest};
-pub use role::{MemberChannels, callee, check_role, role_name};
+pub use role::{MemberChannels, callee, check_role, role_label, role_name};
 pub use seen::Seen;
 pub use state::{Cluster, ring_members};
 pub use teams::{CommittedTeams, MAX_TEAM_GROUPS, TeamsCache, check_release};

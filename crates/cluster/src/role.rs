@@ -1,4 +1,4 @@
-//! The names of the roles in certificates and in calls.
+//! The names of the roles in certificates, calls and metrics.
 use proto::v1::{Member, Role};
 use runtime::{Callee, Channels, Peer, TracedChannel};
 use tonic::{Request, Status};
@@ -29,7 +29,8 @@ pub fn check_role<T>(request: &Request<T>, role: Role) -> Result<(), Status> {
     }
 }
 
-const fn role_in_calls(role: Role) -> &'static str {
+/// Returns the name of `role` in calls and in the labels of metrics, such as `ingester`.
+pub const fn role_label(role: Role) -> &'static str {
     match role {
         Role::Unspecified => "member",
         Role::Discoverer => "discoverer",
@@ -41,7 +42,7 @@ const fn role_in_calls(role: Role) -> &'static str {
 
 /// Returns how calls name the member `id` of `role`.
 pub fn callee(role: Role, id: &str) -> Callee {
-    Callee::one(role_in_calls(role), id)
+    Callee::one(role_label(role), id)
 }
 
 /// Opens channels to the members of a cluster. Both methods fail only if the address is invalid.
@@ -59,6 +60,6 @@ impl MemberChannels for Channels {
     }
 
     fn to_any(&self, role: Role, address: &str) -> Result<TracedChannel, Status> {
-        self.to(address, Callee::any(role_in_calls(role)))
+        self.to(address, Callee::any(role_label(role)))
     }
 }

@@ -13,9 +13,10 @@ const PATIENCE: Millis = Millis::from_seconds(120);
 pub struct WaitingAlert(Option<Alert>);
 
 impl WaitingAlert {
-    /// Returns the notification that is due at `now`, if any. Its runbook is below `external_url`.
+    /// Returns the notification that `ruler` has to send at `now`, if any. Its runbook is below `external_url`.
     pub fn update(
         &mut self,
+        ruler: &str,
         rules: &RuleSet,
         now: Timestamp,
         external_url: &str,
@@ -44,7 +45,9 @@ impl WaitingAlert {
             n => format!("{n} rules wait"),
         };
         let summary = format!("{rules} for missing data. Such alerts neither start nor end");
-        let description = format!("{name} is {error}");
+        let description = format!(
+            "{ruler} reports that {name} is {error}. If other members reach these ingesters, check the network of {ruler} and of its querier"
+        );
         let runbook = format!("{external_url}/runbooks/{}", NAME.to_lowercase());
         alert.annotations = Labels::from_pairs([
             ("summary", summary),

@@ -62,6 +62,11 @@ The image of kubectl has no shell. Each step is a container, and its files are i
 {{- $hook := dict "helm.sh/hook" "pre-upgrade" "helm.sh/hook-delete-policy" "before-hook-creation,hook-succeeded" }}
 {{- $metadata := include "pleiades.metadata" (list . $name (dict "annotations" $hook)) }}
 {{- $pod := include "pleiades.pod" (list . "upgradeJob" (include "pleiades.upgradeJob.pod" $name)) | fromYaml }}
+{{- /* With a new priority class that does not exist, the Job would get no pod to report that. The class of the running ingesters exists. */}}
+{{- if not .Values.upgradeJob.priorityClassName }}
+  {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (print .Prefix "ingester") }}
+  {{- $_ := set $pod.spec "priorityClassName" (dig "spec" "template" "spec" "priorityClassName" "" $live) }}
+{{- end }}
 {{- $containers := list }}
 {{- range concat $steps.checks $steps.expansions $steps.replacements }}
   {{- $containers = append $containers (merge . (first $pod.spec.containers)) }}
@@ -118,6 +123,8 @@ kind: Job
 {{ include "pleiades.metadata" (list . $name (dict "annotations" (merge (dict "helm.sh/hook-weight" "1") $hook))) }}
 spec:
   backoffLimit: 2
+  # A Job whose pod cannot start must not apply its copies of the StatefulSets long after Helm has given up.
+  activeDeadlineSeconds: 900
   # Helm keeps a failed Job for its log, also when it uninstalls the release.
   ttlSecondsAfterFinished: 86400
   {{- with $steps.checks }}

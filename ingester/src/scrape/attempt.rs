@@ -115,6 +115,11 @@ impl Attempt {
         }
     }
 
+    /// Returns true if the scrape has started too late for its row to have the time of the slot.
+    pub(super) fn is_late(&self) -> bool {
+        self.row_time != self.slot
+    }
+
     /// Returns true if observing and committing take no longer than waking another thread.
     pub(super) fn is_small(&self) -> bool {
         let page_len = self.page.as_ref().map_or(0, |page| page.bytes.len());
@@ -262,9 +267,6 @@ impl Attempt {
         metrics.scrape_duration.observe(self.duration.as_secs_f64());
         if let Some(previous) = state.last_scrape().started_at {
             metrics.observe_interval(interval, self.started_at - previous);
-        }
-        if self.row_time != self.slot {
-            metrics.late_scrapes.inc();
         }
         let counts = observation.counts;
         metrics.count_dropped(counts);

@@ -65,7 +65,7 @@ impl ScrapeMetrics {
             intervals: r.add_as("prometheus_target_interval_length_seconds", "Time between the starts of two scrapes of a target", Family::new_with_constructor(seconds)),
             scraped_bytes: r.bytes("scraped", "Size of the fetched pages after decompression"),
             cross_zone_scraped_bytes: r.add("cross_zone_scraped_bytes", "Size of the pages fetched from other zones after decompression"),
-            late_scrapes: r.add("late_scrapes", "Scrapes that started too late to be stored with the time of their slot"),
+            late_scrapes: r.add("late_scrapes", "Scrapes that started too late to be stored with the time of their slot, apart from takeovers"),
             takeovers: r.add("takeovers", "Scrapes made although another ingester comes first for the target"),
             dropped: DroppedSamples {
                 duplicate: r.add_both("duplicate_samples", "prometheus_target_scrapes_sample_duplicate_timestamp", "Scraped samples that were dropped because their series has another one at that time"),

@@ -132,14 +132,18 @@ impl Scraper {
         }
         scraping.storage.db.set_clock(scraping.node.now());
         let span = debug_span!("scrape", group = %state.key, job = state.target.job);
-        self.scrape(scraping, plan, slot).instrument(span).await;
+        let was_late = self.scrape(scraping, plan, slot).instrument(span).await;
+        // A takeover has waited for another ingester on purpose, so its delay says nothing about this one.
         if !ahead.is_empty() {
             scraping.metrics.takeovers.inc();
+        } else if was_late {
+            scraping.metrics.late_scrapes.inc();
         }
     }
 
     /// Scrapes the target once: fetches its page, observes the samples, commits them as a row, and reports the result.
-    async fn scrape(&mut self, scraping: &Arc<Scraping>, plan: &Plan, slot: Timestamp) {
+    /// Returns true if the scrape has started late.
+    async fn scrape(&mut self, scraping: &Arc<Scraping>, plan: &Plan, slot: Timestamp) -> bool {
         let new_cycle = || Box::new(Cycle::new(Arc::clone(&plan.rules)));
         let mut cycle = self.cycle.take().unwrap_or_else(new_cycle);
         cycle.set_rules(&plan.rules);
@@ -177,8 +181,10 @@ impl Scraper {
             offload.run(commit).await
         };
 
+        let was_late = attempt.is_late();
         attempt.report(&cycle, observed, committed).await;
         self.cycle = Some(cycle);
+        was_late
     }
 
     /// Returns the group for the next row, if that row is not stored here.

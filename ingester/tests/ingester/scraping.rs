@@ -475,3 +475,25 @@ async fn http_pages_show_readiness_metrics_and_targets() {
     let state: serde_json::Value = serde_json::from_str(&harness.page("/status").await).unwrap();
     assert_eq!((&state["node"], &state["nTargets"]), (&7.into(), &1.into()));
 }
+
+#[tokio::test(start_paused = true)]
+async fn the_second_attempt_at_an_unreachable_target_is_no_late_scrape() {
+    let mut unreachable = target("a", "/metrics");
+    unreachable.settings.address = "nobody.inside:1".to_owned();
+    let pair: [Harness; 2] = Harness::replicas(CONFIG, vec![unreachable]).await;
+    seconds(45).await;
+
+    let total = |name: &str| -> u64 {
+        let pages = pair
+            .each_ref()
+            .map(|one| one.components.exposed.text())
+            .concat();
+        let values = pages.lines().filter_map(|line| line.strip_prefix(name));
+        values
+            .map(|value| value.trim().parse::<u64>().unwrap())
+            .reduce(|a, b| a + b)
+            .unwrap()
+    };
+    assert!(total("pleiades_ingester_takeovers_total") >= 3);
+    assert_eq!(total("pleiades_ingester_late_scrapes_total"), 0);
+}

@@ -23,6 +23,7 @@ mod killed;
 mod kube_prometheus;
 mod mixin;
 mod neighbors;
+mod own_alerts;
 mod pushdown;
 mod quick_start;
 mod refusals;

@@ -145,11 +145,11 @@ fn one_alert_says_that_rules_have_waited_for_two_minutes() {
     let mut alert = WaitingAlert::default();
     let mut after = |ruler: &mut Ruler, seconds| {
         ruler.run(seconds);
-        alert.update(&ruler.rules, ruler.now(), "http://a")
+        alert.update("ruler-1", &ruler.rules, ruler.now(), "http://a")
     };
     assert_eq!(after(&mut ruler, 120), None);
     let sent = after(&mut ruler, 10).unwrap();
-    expect_test::expect![[r#"{alertname="PleiadesRulesWaiting", severity="critical"} {description="A is waiting for data: shards are missing", runbook_url="http://a/runbooks/pleiadesruleswaiting", summary="2 rules wait for missing data. Such alerts neither start nor end"}"#]]
+    expect_test::expect![[r#"{alertname="PleiadesRulesWaiting", severity="critical"} {description="ruler-1 reports that A is waiting for data: shards are missing. If other members reach these ingesters, check the network of ruler-1 and of its querier", runbook_url="http://a/runbooks/pleiadesruleswaiting", summary="2 rules wait for missing data. Such alerts neither start nor end"}"#]]
         .assert_eq(&format!("{} {}", sent.labels, sent.annotations));
     assert_eq!(after(&mut ruler, 10), None);
     ruler.store.0.lock().missing = None;
