@@ -19,6 +19,7 @@ A set of (shard, time) is a list with one integer for each shard, whose bit t st
     P6  a sample that conflicts with an acknowledged one is not stored, if a running ingester has that one or covers the time since
     P7  after healing, every member has a lease, copies are in different zones, and the series of removed targets have ended
     P8  no lease ends and no shard moves because of a time in which no leader could hear the members
+    P9  a member at which pushes fail delays them only until it is set aside; that leaves fewer members without a lease than there are copies
 """
 import argparse
 import collections
@@ -82,6 +83,8 @@ MUTATIONS = {
     "keep-the-future": "coverage and watermark stay when the clock is set back",
     "deaf-leader": "a leader that nobody reaches lets all leases expire",
     "wait-covers": "a slot whose row did not arrive in time is no hole",
+    "keep-outliers": "a member at which pushes fail keeps its lease",
+    "no-cap": "any number of members may be set aside",
 }
 MUTATION = ""
 
@@ -233,6 +236,7 @@ class Ingester:
         self.handovers = {}  # shard that writers may still skip -> since when this member knows that it receives it
         self.down_until = self.paused_until = self.cut_until = self.full_until = self.blocked_until = 0
         self.copying_until, self.idle_since = 0, None
+        self.sick_until = 0  # pushes to it fail until then, while it sends heartbeats
         self.typo_until = 0  # its retention is too short until then, which deletes nothing yet
         self.start(now)
 
@@ -243,7 +247,7 @@ class Ingester:
         self.flights, self.fresh, self.synced_at = {}, set(), now
         self.waiting, self.deferred = {}, {}  # (target, slot) -> the ticks in which nobody was busy; target -> when it was last claimed
         self.relayed, self.progress = set(), {}  # targets; peer -> when it was heard, its clock, what it was scraping
-        self.is_stored = {}  # target -> whether it was a replica at the last slot
+        self.is_stored = {}  # (target, slot) -> whether it was a replica then
         self.heard = {}  # peer -> the ticks for which everything that it had is here
         self.moved = set()  # the targets that this process has lost to others
         self.is_assigned = False  # whether this process has heard of its targets
@@ -377,11 +381,20 @@ class Cluster:
         if (owners := self.place()) != self.state.owners:
             self.commit(owners=owners)
 
+    def aside(self) -> list[int]:
+        """The sick members whose leases the leader does not renew."""
+        active = [self.members[n] for n in self.state.active()]
+        sick = [m.number for m in active if m.sick_until > self.now and self.is_running(m) and MUTATION != "keep-outliers"]
+        n_down = sum(m.number not in sick and not self.state.members[m.number].is_healthy for m in active)
+        room = min(self.state.rf - 1, len(active) - self.state.rf) - n_down
+        sick.sort(key=lambda n: self.heartbeats.get(n, 0))
+        return sick if MUTATION == "no-cap" else sick[: max(room, 0)]
+
     def watch(self, member):
         """A heartbeat, and what the discoverers say: the state and the targets."""
         if max(self.leaderless_until, self.deaf_until, member.cut_until) > self.now:
             return
-        if has_heartbeat := member.full_until <= self.now or MUTATION == "full-heartbeat":
+        if has_heartbeat := (member.full_until <= self.now or MUTATION == "full-heartbeat") and member.number not in self.aside():
             self.heartbeats[member.number] = self.now
         if self.now - max(member.cut_until, member.began) < self.noise.randint(0, 3):
             return  # It does not know the state again yet.
@@ -457,7 +470,7 @@ class Cluster:
         for target in (*member.targets, *member.relayed):
             if (clock - target) % INTERVAL == 0 and clock >= member.targets.get(target, self.targets[target]):
                 member.waiting[target, clock] = 0
-                member.is_stored[target] = target in member.targets
+                member.is_stored[target, clock] = target in member.targets
         for target, slot in list(member.waiting):
             self.take_turn(member, target, slot)
         made = {}
@@ -469,7 +482,7 @@ class Cluster:
                 if is_full:
                     disk.remove(shard_of(target), span(slot, slot + 1))
                     continue
-                if member.is_stored[target]:
+                if member.is_stored[target, slot]:
                     member.store((target, slot), row)
                 if is_success or is_connected:
                     made[target, slot] = row
@@ -662,7 +675,7 @@ class Cluster:
             known, receivers, stored = attempt
             for number in [n for n, at in receivers.items() if at <= self.now]:
                 member = self.members.get(number)
-                is_able = member and self.is_running(member)
+                is_able = member and self.is_running(member) and member.sick_until <= self.now
                 is_old = is_able and member.state.version > known.version and MUTATION != "any-version"
                 is_old = is_old and not (MUTATION == "forget-version" and member.disk.confirmed < member.began)
                 if not is_able or is_old or not self.is_linked(writer, number):
@@ -795,6 +808,8 @@ class Cluster:
             self.later.setdefault(end, []).append(lambda: self.links.difference_update(pairs))
         elif what == "blocked":  # Its connections to targets time out.
             member.blocked_until = max(end, member.blocked_until)
+        elif what == "sick":
+            member.sick_until = max(end, member.sick_until)
         elif what == "lonely":
             member.cut_until = max(end, member.cut_until)
         elif what == "blind":  # Only this member hears the discoverers.
@@ -954,10 +969,13 @@ class Cluster:
                 if any(missing) and is_alone:
                     raise Violation(f"P4: one thing went wrong, and there is a warning: {list(map(bin, missing))}")
             pushed_at = min((key[2][1] for _, _, pushes in self.writers.values() for key in pushes), default=END)
-            if is_alone and failures[0][1] in ("full", "kill", "pause") and pushed_at < self.now - 3 * LEASE:
+            if is_alone and failures[0][1] in ("full", "kill", "pause", "sick") and pushed_at < self.now - 3 * LEASE:
                 raise Violation("P4: one thing went wrong, and a push has not been acknowledged for long")
             if is_alone and self.short_at > failures[0][0] + 3 * LEASE and failures[0][1] == "full":
                 raise Violation("P4: one disk has been full for long, and pushes still have too few copies")
+            n_away = sum(not member.is_healthy for member in self.state.members.values())
+            if {event[1] for event in events} == {"sick"} and n_away >= self.state.rf:
+                raise Violation(f"P9: {n_away} members are aside")
         self.check_settled()
         self.check_healed()
         if is_alone and len(events) == 1 or not events:
@@ -1024,19 +1042,20 @@ class Cluster:
 
 
 KINDS = """kill kill pause cut cut lose restore full lonely lonely blind leaderless join scale_in scale_in roll delete
-    target target remove blocked stale stop rivals amnesia broken shrink move typo ahead shutdown deaf""".split()
+    target target remove blocked stale stop rivals amnesia broken shrink move typo ahead shutdown deaf sick""".split()
 THEMES = (
     *("lonely blind", "blind join scale_in", "cut lonely", "lonely leaderless target", "kill cut join delete", "roll"),
     *("scale_in join kill", "scale_in join lonely lose", "full", "kill restore lose", "blocked", "stale lonely kill join"),
     *("stop stop cut", "rivals join kill", "amnesia delete kill"),
     *("shrink join scale_in", "move kill", "broken cut", "history scale_in cut"),
-    *("typo lose kill", "ahead pause kill", "shutdown deaf"),
+    *("typo lose kill", "ahead pause kill", "shutdown deaf", "sick", "sick kill leaderless"),
 )
 # Schedules that random ones rarely hit. Every tenth seed runs one of them with three members and two replicas.
 SCENARIOS = (
     [(20, "blind", 0, 60)],
     [(23, "kill", 0, 30)],
     [(20, "deaf", 0, 40)],
+    [(20, "sick", 0, 60)],
     [event for at in range(20, 140, 24) for event in ((at, "stop", 0, 1), (at, "lonely", 0, 8))],
     [(20, "lonely", 2, 6), (20, "scale_in", 2, 0), (25, "join", 0, 0)],
     [*((20, "target", 0, 0),) * 6, (60, "kill", 0, 60), (62, "remove", 0, 0)],
