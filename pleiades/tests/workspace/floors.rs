@@ -3,7 +3,7 @@ use cargo_metadata::{Dependency, DependencyKind, Metadata, MetadataCommand, Pack
 
 /// The layers of the workspace, lowest first. A crate depends only on crates of lower layers.
 const LAYERS: &[&[&str]] = &[
-    &["allocator", "column", "pki", "store", "testdata"],
+    &["allocator", "column", "outlier", "pki", "store", "testdata"],
     &["model"],
     &[
         "blocks",
