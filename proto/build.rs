@@ -9,6 +9,7 @@ fn main() -> std::io::Result<()> {
         "cluster",
         "forwarding",
         "ingester",
+        "outliers",
         "pushdown",
         "querier",
         "raft",

@@ -123,6 +123,7 @@ impl Leader {
                     .values()
                     .filter(|member| member.away_since().is_none());
                 leases.clocks.count_votes(leased.count(), now);
+                leases.judge_outliers(&state, now);
                 let commands = member_state_commands(&state, leases, at, now);
                 leases.is_committing = !commands.is_empty();
                 commands

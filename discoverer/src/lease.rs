@@ -2,6 +2,7 @@
 //!
 //! They exist only in the memory of the leader. Times count what its leadership has observed: a new leader has not
 //! heard from anybody, and treats no member as unhealthy before a full lease has passed.
+mod aside;
 mod clocks;
 mod table;
 mod teams;
@@ -13,8 +14,8 @@ use std::{
 
 use model::{Millis, N_SHARDS, NodeId, Shard, protocol::LEASE};
 
-use self::clocks::Clocks;
 pub(crate) use self::table::LeaseTable;
+use self::{aside::Outliers, clocks::Clocks};
 
 /// All leases since the start of a leadership.
 #[derive(Clone, Debug, Default)]
@@ -26,6 +27,7 @@ pub struct Leases {
     /// When the first ingester offered a state to restore, and the newest version of all offers.
     pub offers: Option<(Duration, u64)>,
     pub(crate) clocks: Clocks,
+    outliers: Outliers,
     /// The last result of [`Self::team_groups`], with its time.
     merged_groups: Option<(Duration, Vec<proto::v1::TeamGroups>)>,
 }
@@ -33,6 +35,8 @@ pub struct Leases {
 #[derive(Clone, Debug)]
 struct Lease {
     expires: Duration,
+    /// When the lease would expire if the last heartbeat had renewed it.
+    heard_until: Duration,
     load: Load,
 }
 
@@ -57,6 +61,10 @@ pub struct Load {
     pub team_series: HashMap<String, u64>,
     /// The active series of the teams with a limit, in all its groups.
     pub team_groups: Vec<proto::v1::TeamGroups>,
+    /// The work from which it has set itself aside.
+    pub aside: Vec<proto::v1::Aside>,
+    /// The members that keep doing badly in its probes.
+    pub complaints: Vec<proto::v1::Complaint>,
 }
 
 /// The health of a member, as far as its lease shows.
@@ -77,6 +85,24 @@ impl Leases {
             node,
             Lease {
                 expires: now + LEASE,
+                heard_until: now + LEASE,
+                load,
+            },
+        );
+    }
+
+    /// Records a heartbeat of `node` without renewing its lease. A lease that it `holds` by the state runs out, since its coverage relies on that time.
+    pub(crate) fn withhold(&mut self, node: NodeId, holds: bool, now: Duration, load: Load) {
+        let inherited = if holds { LEASE } else { Duration::ZERO };
+        let expires = self
+            .by_node
+            .get(&node)
+            .map_or(inherited, |lease| lease.expires);
+        self.by_node.insert(
+            node,
+            Lease {
+                expires,
+                heard_until: now + LEASE,
                 load,
             },
         );
@@ -85,7 +111,7 @@ impl Leases {
     /// Ends the lease of `node` at `now`.
     pub fn end(&mut self, node: NodeId, now: Duration) {
         if let Some(lease) = self.by_node.get_mut(&node) {
-            lease.expires = now;
+            (lease.expires, lease.heard_until) = (now, now);
         }
     }
 
@@ -98,9 +124,12 @@ impl Leases {
         }
     }
 
-    /// Returns for how long this leader has seen `node` without a lease.
+    /// Returns for how long this leader has seen `node` silent and without a lease.
     pub fn absence(&self, node: NodeId, now: Duration) -> Millis {
-        let expired = self.by_node.get(&node).map_or(LEASE, |lease| lease.expires);
+        let expired = self
+            .by_node
+            .get(&node)
+            .map_or(LEASE, |lease| lease.heard_until);
         now.saturating_sub(expired).into()
     }
 

@@ -53,10 +53,12 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use cluster::{Load, Membership, Past};
 use futures::future::BoxFuture;
+use model::protocol::LEASE;
 use prometheus_client::registry::Registry;
+use proto::v1;
 use runtime::{Components, ListenError, Readiness, TaskError, Tasks, base_router};
 use store::Store;
-use tokio::sync::watch;
+use tokio::{sync::watch, time::Instant};
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
@@ -240,12 +242,32 @@ pub fn run(
             &components,
             &settings.member,
             Past::default(),
-            Load::default,
+            own_load(group),
         );
         let pages = base_router(&components, readiness).merge(status::router(status_page));
         tasks.spawn("http", |stop| listeners.http.serve(pages, stop));
         Ok(tasks.run(SHUTDOWN_TIMEOUT).await?)
     })
+}
+
+/// Returns the load for each heartbeat. If a leader gets it while this discoverer keeps knowing of none, the fault lies here.
+fn own_load(group: Group) -> impl Fn() -> Load {
+    let led_at = parking_lot::Mutex::new(Instant::now());
+    move || {
+        let mut led_at = led_at.lock();
+        if group.is_led() {
+            *led_at = Instant::now();
+        }
+        let aside = (led_at.elapsed() > LEASE).then(|| v1::Aside {
+            work: v1::Work::Discovery.into(),
+            reason: v1::AsideReason::Timeout.into(),
+            message: "cannot be called by the leader, or its disk hangs; members use the other discoverers".to_owned(),
+        });
+        Load {
+            aside: aside.into_iter().collect(),
+            ..Load::default()
+        }
+    }
 }
 
 /// Reads the files of a start, and returns the first error.

@@ -1,13 +1,14 @@
 //! Metrics of a discoverer.
 use std::sync::{Arc, atomic::AtomicU64};
 
-use model::{Millis, Timestamp};
+use model::{Millis, NodeId, Timestamp};
 use operator::{Generated, Kind};
 use prometheus_client::{
     encoding::EncodeLabelSet,
     metrics::{counter::Counter, family::Family, gauge::Gauge},
     registry::Registry,
 };
+use proto::{short_name, v1};
 use runtime::Register as _;
 
 use crate::{
@@ -54,6 +55,14 @@ struct MemberLabels {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct AsideLabels {
+    member: String,
+    role: &'static str,
+    work: String,
+    reason: String,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct MemberLabel {
     member: String,
 }
@@ -65,6 +74,7 @@ pub(crate) struct Metrics {
     members: Gauge,
     missing_ingesters: Gauge,
     missing_members: Family<MemberLabels, Gauge>,
+    aside_members: Family<AsideLabels, Gauge>,
     underreplicated_shards: Gauge,
     crowded_shards: Gauge,
     clock_offsets: Family<MemberLabel, Gauge<f64, AtomicU64>>,
@@ -95,6 +105,7 @@ leader: r.add("pleiades_discoverer_leader", "1 if this discoverer leads"),
 members: r.add("pleiades_discoverer_members", "Members of the cluster, whatever their role and state"),
 missing_ingesters: r.add("pleiades_discoverer_missing_ingesters", "Ingesters that did not leave the cluster and have no lease"),
 missing_members: r.add("pleiades_discoverer_member_missing", "1 for each member that did not leave the cluster and has no lease; only the leader reports it"),
+aside_members: r.add("pleiades_discoverer_member_aside", "1 for each member and kind of work at which the member fails or is far slower while others succeed; only the leader reports it"),
 underreplicated_shards: r.add("pleiades_discoverer_underreplicated_shards", "Shards with fewer complete copies than the replication factor; 0 unless this discoverer leads"),
 crowded_shards: r.add("pleiades_discoverer_crowded_shards", "Shards whose copies share a zone although there are enough zones; 0 unless this discoverer leads"),
 clock_offsets: r.add("pleiades_discoverer_clock_offset_seconds", "How far the clock of a member is ahead of that of most members; only the leader knows"),
@@ -191,6 +202,25 @@ discovery: Arc::new(discovery::Metrics::new(r)),
             self.clock_offsets
                 .get_or_create(&MemberLabel { member })
                 .set(error.as_seconds());
+        }
+    }
+
+    /// Records which members are set aside.
+    pub(crate) fn aside(&self, state: &State, loads: &[v1::MemberLoad]) {
+        self.aside_members.clear();
+        for load in loads {
+            let Some(member) = state.members.get(&NodeId(load.node)) else {
+                continue;
+            };
+            for aside in &load.aside {
+                let labels = AsideLabels {
+                    member: member.id.clone(),
+                    role: cluster::role_label(member.role),
+                    work: short_name(aside.work().as_str_name()),
+                    reason: short_name(aside.reason().as_str_name()),
+                };
+                self.aside_members.get_or_create(&labels).set(1);
+            }
         }
     }
 

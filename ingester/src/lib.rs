@@ -126,7 +126,6 @@ pub fn run(
             Membership::start(&mut tasks, &components, &settings.member, past, move || {
                 reported.current()
             });
-        let refresh = load.refresh(load_metrics);
         let teams = census.run(
             membership.clone(),
             targets.clone(),
@@ -154,6 +153,7 @@ pub fn run(
             forward_metrics,
             settings.holds_remote_write,
         );
+        let refresh = load.refresh(load_metrics, Arc::clone(&forwarding));
         let shipping = Arc::new(Shipping {
             forwarding: Arc::clone(&forwarding),
             node: Arc::clone(&node),
@@ -187,6 +187,7 @@ pub fn run(
             resources: serve::QueryResources::new(&node),
             metrics: serve_metrics,
             declined: Default::default(),
+            probe_threads: Arc::new(tokio::sync::Semaphore::new(serve::PROBE_THREADS)),
             pairs,
         });
         let (readiness, previous) = (

@@ -21,6 +21,7 @@ use crate::{
     metrics::Registrar,
     storage::{Storage, ticks},
     targets::{TargetState, Targets},
+    {forward::Forwarding, scrape},
 };
 
 /// How often statistics are collected, which visits every group of series.
@@ -54,7 +55,11 @@ impl LoadStats {
     }
 
     /// Collects statistics periodically.
-    pub(crate) async fn refresh(self: Arc<Self>, metrics: LoadMetrics) {
+    pub(crate) async fn refresh(
+        self: Arc<Self>,
+        metrics: LoadMetrics,
+        forwarding: Arc<Forwarding>,
+    ) {
         let mut ticks = ticks(PERIOD);
         loop {
             ticks.tick().await;
@@ -68,7 +73,13 @@ impl LoadStats {
             self.limiter.set_active_series(stats.n_active_series);
             self.limiter.recount_jobs(|key| keys.contains(&key));
             self.targets.prune_metadata();
-            *self.collected.lock() = series_load(&stats);
+            *self.collected.lock() = Load {
+                aside: scrape::aside(&targets)
+                    .into_iter()
+                    .chain(forwarding.aside())
+                    .collect(),
+                ..series_load(&stats)
+            };
         }
     }
 }

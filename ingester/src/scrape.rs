@@ -14,6 +14,7 @@ mod buckets;
 mod buffers;
 mod configuration;
 mod cycle;
+mod doubt;
 mod ends;
 mod error;
 mod failure_log;
@@ -21,6 +22,7 @@ mod gaps;
 mod job;
 mod labels;
 mod metrics;
+mod opinions;
 mod overflow;
 mod page;
 mod plan;
@@ -38,15 +40,16 @@ use cluster::Membership;
 use runtime::{MemoryLimits, Tasks};
 use tokio::sync::{Semaphore, mpsc};
 
-pub(crate) use self::metrics::ScrapeMetrics;
 use self::{
     assignment::AssignmentFollower,
     buffers::PageBuffers,
     configuration::ConfigFollower,
     ends::Ends,
+    opinions::Opinions,
     overflow::OverflowQueue,
     pool::{Changes, Pool},
 };
+pub(crate) use self::{doubt::aside, metrics::ScrapeMetrics};
 use crate::{
     forward::Forwarding,
     limits::SeriesLimiter,
@@ -70,6 +73,7 @@ pub(crate) struct Scraping {
     replica: Arc<Replica>,
     forwarding: Arc<Forwarding>,
     metrics: ScrapeMetrics,
+    opinions: Opinions,
     overflow: OverflowQueue,
     buffers: PageBuffers,
     /// Limits how many pages are parsed at once to the number of cores: more would only need more memory.
@@ -104,6 +108,7 @@ pub(crate) fn start(
         replica: Arc::clone(replica),
         forwarding: Arc::clone(&shipping.forwarding),
         metrics,
+        opinions: Opinions::default(),
         overflow: OverflowQueue::default(),
         buffers: PageBuffers::default(),
         cores: Semaphore::new(n_cores),

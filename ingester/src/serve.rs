@@ -6,6 +6,7 @@ mod export;
 mod local;
 mod metadata;
 mod pinned;
+mod probes;
 mod pushdown;
 mod sample_messages;
 mod scrapes;
@@ -31,6 +32,7 @@ use proto::{
     v1::{self, ingester_server::IngesterServer, scrapes_server::ScrapesServer},
 };
 use runtime::Tasks;
+use tokio::sync::Semaphore;
 use tonic::{Request, Status, service::interceptor::InterceptedService};
 
 use self::{local::Local, service::Service, write::Declined};
@@ -60,7 +62,11 @@ pub(crate) struct Serving {
     pub(crate) declined: Declined,
     pub(crate) pairs: Pairs,
     pub(crate) resources: Arc<QueryResources>,
+    pub(crate) probe_threads: Arc<Semaphore>,
 }
+
+/// How many probes may wait for the disk: one for each observer.
+pub(crate) const PROBE_THREADS: usize = 16;
 
 impl Serving {
     /// Returns the interface for callers in this process.
@@ -147,6 +153,7 @@ pub(crate) fn start(
         serving.pairs.clone(),
     ))
     .max_decoding_message_size(MAX_MESSAGE_BYTES);
+    let probes = v1::probes_server::ProbesServer::new(Service(Arc::clone(serving)));
     let memory = serving.resources.memory();
     let archive = (serving.archive.as_ref()).map(|archive| archive::server(archive, memory));
     let serving = Arc::clone(serving);
@@ -160,6 +167,7 @@ pub(crate) fn start(
         .add_service(pushdown)
         .add_service(sessions)
         .add_service(scrapes)
+        .add_service(probes)
         .add_service(senders)
         .add_service(forwarding)
         .add_service(cache.server());

@@ -109,7 +109,8 @@ impl TargetState {
         self.rank == RELAY_RANK
     }
 
-    fn is_shared(&self) -> bool {
+    /// Returns true if one ingester scrapes the target for all.
+    pub(crate) fn is_shared(&self) -> bool {
         self.target.settings.interval >= MIN_SHARED_INTERVAL
     }
 

@@ -123,19 +123,18 @@ pub fn run(
         );
 
         let ready = http_metrics.ready.clone();
+        let (member, ingesters) = (membership.clone(), engine.reader.ingesters.clone());
         tasks.spawn("readiness", move |stop| async move {
-            tokio::select! {
-                biased;
-                () = stop.cancelled() => {}
-                () = until_ready => {
-                    ready.set(1);
-                    readiness.set(true);
-                    tracing::info!("server is ready to receive web requests");
-                }
-            }
-            stop.cancelled().await;
-            ready.set(0);
-            readiness.set(false);
+            let set_ready = |is_ready: bool| {
+                ready.set(is_ready.into());
+                readiness.set(is_ready);
+            };
+            let report = async {
+                until_ready.await;
+                ready::while_connected(member, ingesters, &set_ready).await;
+            };
+            stop.run_until_cancelled(report).await;
+            set_ready(false);
             Ok::<_, TaskError>(())
         });
         let service = QuerierServer::new(grpc::Service {

@@ -397,7 +397,6 @@ impl Reader {
             range,
             deadline,
             hedge: may_hedge.then_some(self.settings.hedge_delay),
-            waits_for_unreachable: purpose != Purpose::Rule,
         }
     }
 }

@@ -1,15 +1,18 @@
 //! When a querier reports that it is ready.
 use std::time::Duration;
 
-use cluster::LocalIngester;
+use cluster::{LocalIngester, Membership};
 use proto::v1;
 use runtime::LocalServices;
 use tokio::time::sleep;
+use tracing::{info, warn};
 
-use crate::query::View;
+use crate::{query::View, read::Ingesters};
 
 /// The time between two checks for the local ingester. It adds to the time of a start.
 const POLL: Duration = Duration::from_millis(5);
+/// The time between two checks whether the querier is cut off.
+const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Returns once the querier knows the members of the cluster, and has applied the configuration if there is one.
 ///
@@ -28,6 +31,27 @@ pub(crate) async fn of_process(mut view: View, local: LocalServices) {
     let _ = view.cluster.wait_for(|cluster| !cluster.awaits_teams).await;
     while !has_local_ingester(&view, &local) {
         sleep(POLL).await;
+    }
+}
+
+/// Reports that the querier is ready, except while it reaches neither a leader nor any ingester. A load balancer then prefers the others.
+pub(crate) async fn while_connected(
+    membership: Membership,
+    ingesters: Ingesters,
+    set_ready: impl Fn(bool),
+) {
+    let is_cut_off = || !membership.is_leased() && ingesters.are_all_unreachable();
+    loop {
+        set_ready(true);
+        info!(target: "querier", "server is ready to receive web requests");
+        while !is_cut_off() {
+            sleep(CHECK_INTERVAL).await;
+        }
+        set_ready(false);
+        warn!("not ready, since neither a leading discoverer nor an ingester answers");
+        while is_cut_off() {
+            sleep(CHECK_INTERVAL).await;
+        }
     }
 }
 

@@ -2,6 +2,7 @@
 //!
 //! Source: Prometheus, `storage/remote/write_handler.go`.
 mod origins;
+pub(crate) mod places;
 pub(crate) mod senders;
 mod series_cache;
 mod writer;

@@ -9,6 +9,7 @@
 mod alertmanagers;
 mod archived;
 mod args;
+pub mod aside;
 mod cache;
 mod configuration;
 mod copies;

@@ -11,7 +11,7 @@ use runtime::{Components, Tasks};
 use tokio::{sync::watch, time::Instant};
 
 use self::lease::Holder;
-use crate::{Cluster, Discoverers, MemberSettings, Past, watch::follow_after};
+use crate::{Cluster, Discoverers, MemberSettings, Past, aside::Observer, watch::follow_after};
 
 /// What a member reports with each heartbeat.
 #[derive(Clone, Debug, Default)]
@@ -38,6 +38,10 @@ pub struct Load {
     pub team_series: HashMap<String, u64>,
     /// The active series of the teams with a limit, in all groups of an ingester.
     pub team_groups: Vec<v1::TeamGroups>,
+    /// The work from which the member has set itself aside.
+    pub aside: Vec<v1::Aside>,
+    /// The queriers that a ruler asks last.
+    pub complaints: Vec<v1::Complaint>,
 }
 
 /// This process as a member of the cluster. Clones share their state.
@@ -114,7 +118,14 @@ impl Membership {
             settings.identity.role,
             past.clone(),
         );
+        let observer = Arc::new(Observer::default());
+        tasks.spawn_until_stopped(
+            "probes",
+            Arc::clone(&observer).run(components.clone(), cluster.clone()),
+        );
         let holder = Holder {
+            observer,
+            is_withheld: false,
             discoverers: discoverers.clone(),
             identity: settings.identity.clone(),
             clock: Arc::clone(&components.clock),

@@ -135,6 +135,25 @@ pub enum WriteError {
     },
 }
 
+impl WriteError {
+    /// Returns true if a replica is down or has not answered, so that a stand-in may soon take its place.
+    pub const fn is_outage(&self) -> bool {
+        matches!(self, Self::Replica { code, .. } if is_outage(*code))
+    }
+}
+
+/// A connection that breaks gives any of these codes.
+const fn is_outage(code: Code) -> bool {
+    matches!(
+        code,
+        Code::Unavailable
+            | Code::DeadlineExceeded
+            | Code::Cancelled
+            | Code::Unknown
+            | Code::Internal
+    )
+}
+
 /// The samples that ingesters rejected for good, such as duplicates with another value.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct WriteOutcome {

@@ -6,6 +6,7 @@
 //! Source: the pre-vote of Ongaro, "Consensus: Bridging Theory and Practice" (2014), section 9.6.
 use std::{sync::Arc, time::Duration};
 
+use cluster::aside::PACKET_BYTES;
 use futures::{StreamExt as _, stream::FuturesUnordered};
 use openraft::{Raft, ServerState};
 use parking_lot::Mutex;
@@ -110,14 +111,18 @@ impl Elections {
         let call = async {
             self.clients
                 .of(peer)?
-                .pre_vote(PreVoteRequest { id, grpc })
+                .pre_vote(PreVoteRequest {
+                    id,
+                    grpc,
+                    padding: vec![0; PACKET_BYTES],
+                })
                 .await
         };
         match call.await {
             Ok(answer) => answer.into_inner(),
             Err(status) => PreVoteResponse {
-                has_leader: false,
                 is_granted: status.code() == Code::Unimplemented,
+                ..PreVoteResponse::default()
             },
         }
     }
@@ -125,7 +130,7 @@ impl Elections {
     /// Answers the pre-vote of another discoverer.
     pub(super) async fn answer(
         &self,
-        PreVoteRequest { id, grpc }: PreVoteRequest,
+        PreVoteRequest { id, grpc, padding }: PreVoteRequest,
     ) -> PreVoteResponse {
         let has_leader = matches!(*self.leadership.borrow(), Leadership::Own(_))
             || self.time_to_silence().is_some();
@@ -139,6 +144,7 @@ impl Elections {
         PreVoteResponse {
             has_leader,
             is_granted,
+            padding,
         }
     }
 }

@@ -203,6 +203,11 @@ impl Group {
         }
     }
 
+    /// Returns true if this discoverer makes progress under some leader.
+    pub(crate) fn is_led(&self) -> bool {
+        *self.leadership.borrow() != Leadership::Nobody
+    }
+
     /// Returns the current leader.
     pub fn leadership(&self) -> watch::Receiver<Leadership> {
         self.leadership.clone()

@@ -10,7 +10,7 @@ use super::Service;
 const PERIOD: Duration = Duration::from_secs(5);
 
 impl Service {
-    /// Keeps the metrics about copies and clocks current.
+    /// Keeps the metrics about copies, clocks and members that are set aside current.
     pub(crate) async fn count_copies(self) {
         let (mut counted, mut n_crowded) = (Arc::<Replicas>::default(), 0);
         loop {
@@ -18,6 +18,7 @@ impl Service {
             if self.check_leader().is_err() {
                 self.metrics.copies(0, 0);
                 self.metrics.clocks([]);
+                self.metrics.aside(&self.group.current(), &[]);
                 continue;
             }
             let state = self.group.current();
@@ -32,7 +33,9 @@ impl Service {
                 (n_crowded, counted) = (replicas.n_crowded(), replicas);
             }
             let n_copies = state.replication.map_or(1, ReplicationFactor::get);
-            let n_short = cluster::n_underreplicated(&counted, &self.loads(), n_copies);
+            let loads = self.loads();
+            self.metrics.aside(&state, &loads);
+            let n_short = cluster::n_underreplicated(&counted, &loads, n_copies);
             self.metrics.copies(n_short, n_crowded);
         }
     }

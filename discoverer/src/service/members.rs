@@ -109,26 +109,36 @@ impl Service {
             knows_teams: request.knows_teams,
             team_series: request.team_series.clone(),
             team_groups: request.team_groups.clone(),
+            aside: request.aside.clone(),
+            complaints: request.complaints.clone(),
         };
         let time = self.clock.machine_time();
-        let (is_committing, majority) = self.leases.with(|leases, now| {
+        let (is_committing, is_withheld, majority) = self.leases.with(|leases, now| {
             if let Some(theirs) = request.time_millis {
                 leases
                     .clocks
                     .record(node, Timestamp::from_millis(theirs) - time, now);
             }
-            leases.renew(node, now, load);
+            leases.record_doubts(node, &request.doubted, now);
+            let is_withheld = leases.withholds(node, request.is_lease_withheld, now);
+            if is_withheld {
+                leases.withhold(node, member.away_since().is_none(), now, load);
+            } else {
+                leases.renew(node, now, load);
+            }
             if request.is_stopping {
                 leases.end(node, now);
             }
             (
                 leases.is_committing || request.is_stopping,
+                is_withheld,
                 leases.clocks.majority(),
             )
         });
         let state = self.group.current();
         let member = state.members.get(&node);
-        let has_lease = !is_committing && member.is_some_and(|m| m.away_since().is_none());
+        let has_lease =
+            !is_committing && !is_withheld && member.is_some_and(|m| m.away_since().is_none());
         let others = state.ingesters().map(|(other, _)| other);
         let others = others.filter(|other| *other != node);
         let team_series = (state.has_teams()).then(|| {
@@ -146,6 +156,9 @@ impl Service {
         });
         Ok(v1::HeartbeatResponse {
             team_series: team_series.flatten(),
+            probed: self.leases.with(|leases, _| leases.probed_by(node)),
+            is_lease_withheld: is_withheld,
+            padding: request.padding.clone(),
             has_left: false,
             has_reload_failed: Some(self.reloader.metrics.has_reload_failed()),
             reload_error: member

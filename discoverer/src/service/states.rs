@@ -111,14 +111,15 @@ impl Service {
     /// Returns what the members have reported last.
     pub(super) fn loads(&self) -> Vec<v1::MemberLoad> {
         let state = self.group.current();
-        let message = |(node, load): (NodeId, &Load)| v1::MemberLoad {
-            node: node.0,
-            n_series: load.n_series,
-            n_targets: load.n_targets,
-            n_lacking_shards: load.n_lacking_shards,
-            usage: load.usage.clone(),
-        };
-        self.leases.with(|leases, _| {
+        self.leases.with(|leases, now| {
+            let message = |(node, load): (NodeId, &Load)| v1::MemberLoad {
+                node: node.0,
+                n_series: load.n_series,
+                n_targets: load.n_targets,
+                n_lacking_shards: load.n_lacking_shards,
+                usage: load.usage.clone(),
+                aside: leases.aside(&state, node, now),
+            };
             let loads = leases
                 .loads()
                 .filter(|(node, _)| state.members.contains_key(node));

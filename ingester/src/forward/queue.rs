@@ -1,4 +1,5 @@
 //! The state of a queue that outlasts edits of its settings, and its access to the own disk.
+mod fitness;
 mod journal;
 mod keys;
 mod listing;
@@ -19,7 +20,9 @@ use store::{Batch, Store, StoreError};
 use tokio::sync::{Notify, Semaphore};
 use tracing::warn;
 
+pub(super) use self::fitness::PROBE_LIMIT;
 use self::{
+    fitness::Fitness,
     journal::Journal,
     keys::{FAMILY, Keys},
 };
@@ -50,6 +53,7 @@ pub(super) struct Queue {
     pub(super) host: Arc<Host>,
     /// Begins the next round early, since another ingester has let go of shards.
     pub(super) wake: Notify,
+    pub(super) fitness: Fitness,
     keys: Keys,
     /// Its holder takes no other lock, and does not use the disk.
     state: Mutex<State>,
@@ -79,6 +83,7 @@ impl Queue {
             name: name.to_owned(),
             host: Arc::clone(host),
             wake: Notify::new(),
+            fitness: Fitness::new(name),
             keys: Keys::of(name),
             state: Mutex::default(),
         };
@@ -147,6 +152,7 @@ impl Queue {
             coverage: Some(part(&tracker.current(now).1)),
             unconfirmed: tracker.unconfirmed(now).map(part),
             version: tracker.known().cluster_version,
+            is_aside: self.fitness.is_aside(),
         }
     }
 

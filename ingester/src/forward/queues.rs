@@ -1,9 +1,12 @@
 //! Opens and closes the queues of the configuration, and runs a sender for each.
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
+use cluster::aside;
 use coverage::Transfer;
 use futures::future::join_all;
 use model::Millis;
+use outlier::{Reason, Trial};
+use parking_lot::Mutex;
 use proto::v1;
 use runtime::TaskError;
 use tokio::{
@@ -36,6 +39,8 @@ pub(crate) struct Forwarding {
     /// Whether no queue is opened. Saved positions stay as they are.
     is_held: bool,
     queues: watch::Sender<Queues>,
+    /// The receivers of the running senders.
+    endpoints: Mutex<Vec<Arc<Endpoint>>>,
     pub(super) stopping: CancellationToken,
     stopped: CancellationToken,
 }
@@ -70,6 +75,7 @@ impl Forwarding {
             metrics,
             is_held,
             queues: watch::Sender::default(),
+            endpoints: Mutex::default(),
             stopping: CancellationToken::new(),
             stopped: CancellationToken::new(),
         })
@@ -125,6 +131,38 @@ impl Forwarding {
         Vec::from_iter(self.queues.borrow().configured.values().map(status))
     }
 
+    /// Probes the receiver of the queue `name` for another ingester, if this one could send in its place.
+    pub(crate) async fn probe(&self, name: &str) -> Vec<Trial> {
+        let endpoint = self
+            .endpoints
+            .lock()
+            .iter()
+            .find(|one| one.queue.name == name)
+            .cloned();
+        match endpoint.filter(|one| one.queue.fitness.checkup.can_substitute()) {
+            Some(endpoint) => vec![endpoint.probe().await],
+            None => Vec::new(),
+        }
+    }
+
+    /// Returns an entry for each queue that this ingester leaves to others.
+    pub(crate) fn aside(&self) -> Vec<v1::Aside> {
+        let entry = |queue: Arc<Queue>| {
+            let reason = queue.fitness.checkup.aside()?;
+            let symptom = if reason == Reason::Slow {
+                "sends slowly"
+            } else {
+                "cannot send"
+            };
+            let message = format!(
+                "{symptom} to the receiver {}; other ingesters send its samples",
+                queue.name
+            );
+            Some(aside::report(v1::Work::Sending, reason, message))
+        };
+        self.queues().into_iter().filter_map(entry).collect()
+    }
+
     /// Copies the notes and unsent records for a `transfer`. Repair needs them before it closes a hole, since the rows do not show them.
     pub(crate) async fn copy_unsent(&self, transfer: &Transfer) -> Result<(), Status> {
         let slots = closed(transfer.range.clone());
@@ -160,6 +198,10 @@ impl Forwarding {
                     (endpoint, AbortOnDropHandle::new(task))
                 });
             }
+            *self.endpoints.lock() = running
+                .values()
+                .map(|(endpoint, _)| Arc::clone(endpoint))
+                .collect();
             tokio::select! {
                 biased;
                 () = stop.cancelled() => break,

@@ -20,19 +20,58 @@ use super::{
 /// Sends until the endpoint is stopped, and waits for the requests that are under way.
 pub(super) async fn run(endpoint: Arc<Endpoint>) {
     let rounds = async {
-        let mut view = View::default();
-        let mut pace = Pace::default();
         while !endpoint.stop.is_cancelled() {
-            let next = Instant::now() + send_next(&endpoint, &mut view, &mut pace).await;
-            endpoint.queue.offload(Queue::save).await;
-            let pause = timeout_at(next, endpoint.queue.wake.notified());
-            endpoint.stop.run_until_cancelled(pause).await;
+            tokio::select! {
+                biased;
+                () = send_rounds(&endpoint) => {}
+                () = until_stuck(&endpoint.queue, true) => {
+                    endpoint.queue.state().holding.keep(&ShardSet::EMPTY);
+                    endpoint.stop.run_until_cancelled(until_stuck(&endpoint.queue, false)).await;
+                }
+            }
         }
     };
     tokio::select! {
         () = rounds => {}
-        _ = futures::future::join(tick(&endpoint), send_metadata(&endpoint)) => {}
+        _ = futures::future::join3(tick(&endpoint), send_metadata(&endpoint), compare(&endpoint)) => {}
     }
+}
+
+async fn send_rounds(endpoint: &Arc<Endpoint>) {
+    let mut view = View::default();
+    let mut pace = Pace::default();
+    while !endpoint.stop.is_cancelled() {
+        let next = Instant::now() + send_next(endpoint, &mut view, &mut pace).await;
+        endpoint.queue.offload(Queue::save).await;
+        let pause = timeout_at(next, endpoint.queue.wake.notified());
+        endpoint.stop.run_until_cancelled(pause).await;
+    }
+}
+
+/// Waits until the ingester is stuck, or no longer is: its disk hangs, and it has lost its lease. A round would then hold its shards for ever.
+async fn until_stuck(queue: &Queue, wanted: bool) {
+    let node = &queue.host.node;
+    let has_lease = || {
+        node.replicas()
+            .healthy_members()
+            .any(|one| one == node.id())
+    };
+    while (queue.host.storage.disk.is_stalled() && !has_lease()) != wanted {
+        sleep(Duration::from_secs(1)).await;
+    }
+}
+
+/// Compares this ingester with the others whenever a request is slow or fails.
+async fn compare(endpoint: &Endpoint) {
+    let (queue, node) = (&endpoint.queue, &endpoint.queue.host.node);
+    let member = |other| node.cluster.borrow().member(other).cloned();
+    let peers = || Vec::from_iter(Peers(queue).others().into_iter().filter_map(member));
+    let probe = || async { vec![endpoint.probe().await] };
+    queue
+        .fitness
+        .checkup
+        .run(&node.components.channels, peers, probe)
+        .await;
 }
 
 /// Follows the clock and the new series, also while a round waits for the receiver.

@@ -44,6 +44,7 @@ impl forwarding_server::Forwarding for Service {
             queue
                 .merge(&message)
                 .ok_or(WireError::Missing("a position"))?;
+            queue.fitness.record_call();
             Ok(queue.report())
         };
         self.answer(request, |message| &message.name, work).await

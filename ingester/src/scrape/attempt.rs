@@ -4,6 +4,8 @@ use std::{sync::Arc, time::Duration};
 use exposition::{Encoding, Format};
 use fetch::{BodyError, Contact, FetchError, Request};
 use model::{Exemplar, Labels, NodeId, Outcome, RowHeader, Stamp, Timestamp};
+use outlier::Trial;
+use proto::v1::{Opinion, opinion::Kind};
 use tokio::time::Instant;
 use tracing::debug;
 use tsdb::{OutgoingRow, RelayGroup, RowValues, TsdbError};
@@ -41,7 +43,6 @@ pub(super) struct Attempt {
     /// The timestamp of the row.
     row_time: Timestamp,
     started_at: Timestamp,
-    started: Instant,
     /// How long the fetch took.
     duration: Duration,
     page: Result<Page, ScrapeError>,
@@ -109,9 +110,43 @@ impl Attempt {
             },
             has_contact: contact.is_made(),
             started_at,
-            started,
             duration,
             page,
+        }
+    }
+
+    /// Returns what other ingesters are told about this scrape.
+    pub(super) fn opinion(&self) -> Opinion {
+        Opinion {
+            kind: self
+                .page
+                .as_ref()
+                .map_or_else(ScrapeError::opinion, |_| Kind::Fetched)
+                .into(),
+            took_millis: self.duration.as_millis() as u32,
+        }
+    }
+
+    pub(super) fn trial(&self) -> Trial {
+        trial(&self.page, self.duration)
+    }
+
+    /// Gives the row the time of its slot. A target that is down then has the same `up`, whichever ingester finds that.
+    pub(super) const fn date_at_slot(&mut self) {
+        self.row_time = self.slot;
+    }
+
+    /// Keeps a failure from being shipped.
+    pub(super) const fn keep_local(&mut self) {
+        self.has_contact = false;
+    }
+
+    /// Counts a failed scrape whose row is not stored.
+    pub(super) fn discard(self) {
+        self.scraping.metrics.scrapes.inc();
+        if let Err(error) = &self.page {
+            self.scraping.metrics.count_failure(error.reason());
+            debug!(target = %self.state.target.url(), %error, "scrape failed only on this ingester");
         }
     }
 
@@ -331,11 +366,22 @@ impl Attempt {
             };
             scraping.shipping.queue(shipment, &peers);
         }
-        let append_duration = self.started.elapsed().saturating_sub(self.duration);
-        metrics
-            .append_duration
-            .observe(append_duration.as_secs_f64());
     }
+}
+
+/// Fetches the page of a target only to see how that goes.
+pub(super) async fn probe(scraping: &Scraping, plan: &Plan) -> Trial {
+    let (request, began) = (
+        plan.request(plan.state.target.settings.timeout),
+        Instant::now(),
+    );
+    let page = fetch_page(scraping, plan, &request, 0, &Contact::default()).await;
+    trial(&page, began.elapsed())
+}
+
+fn trial(page: &Result<Page, ScrapeError>, duration: Duration) -> Trial {
+    page.as_ref()
+        .map_or_else(|error| error.trial(duration), |_| Trial::Took(duration))
 }
 
 async fn fetch_page(

@@ -1,6 +1,9 @@
 //! Why a scrape failed.
 use exposition::NegotiationError;
 use fetch::{BodyError, FetchError};
+use outlier::Trial;
+use proto::v1::opinion::Kind;
+use std::time::Duration;
 
 use super::page::PageError;
 
@@ -35,6 +38,28 @@ impl ScrapeError {
             Self::Page(PageError::BucketLimit) => "bucket_limit",
             Self::Page(PageError::Series(error)) if error.is_limit() => "label_limit",
             Self::Page(_) => "syntax",
+        }
+    }
+
+    /// Returns what the failure says about the way to the target. An invalid page would be invalid for any ingester.
+    pub(crate) fn opinion(&self) -> Kind {
+        match self {
+            Self::Fetch(FetchError::Status(_)) => Kind::Rejected,
+            Self::Page(PageError::TooMuchMemory) => Kind::Unanswered,
+            Self::Fetch(FetchError::Body(_))
+            | Self::TargetLimit(_)
+            | Self::Format(_)
+            | Self::Page(_) => Kind::Fetched,
+            Self::Fetch(_) => Kind::Unanswered,
+        }
+    }
+
+    /// Returns the trial of a request that has ended with this error after `duration`.
+    pub(crate) fn trial(&self, duration: Duration) -> Trial {
+        match self {
+            Self::Fetch(error) if error.is_timeout() => Trial::TimedOut(duration),
+            _ if self.opinion() == Kind::Fetched => Trial::Took(duration),
+            _ => Trial::Failed,
         }
     }
 

@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use model::{Millis, Timestamp, protocol::CLOCK_MARGIN};
-use tokio::sync::watch;
+use tokio::{sync::watch, time::Instant};
 use tokio_util::sync::CancellationToken;
 use tracing::{Instrument as _, debug_span};
 use tsdb::RelayGroup;
@@ -10,6 +10,7 @@ use tsdb::RelayGroup;
 use super::{
     attempt::Attempt,
     cycle::Cycle,
+    doubt::{Position, Slot},
     plan::Plan,
     slot::{limit, limit_after_gap, next_slot, row_time, skipped_slots},
     turn::{self, Waited},
@@ -110,13 +111,23 @@ impl Scraper {
     async fn pass(&mut self, scraping: &Arc<Scraping>, plan: &Plan, slot: Timestamp) {
         let state = &plan.state;
         let ahead = state.scrapers_before(&scraping.node.replicas(), scraping.node.id());
+        let current = Slot {
+            scraping,
+            plan,
+            at: slot,
+        };
+        let position = current.position(&ahead);
+        if position == Position::Last && current.leave_to_others().await {
+            *self = Self::new(plan);
+            return;
+        }
         let waited = turn::wait(scraping, state, slot, &ahead).await;
         if !ahead.is_empty() && state.slots().has_row(slot) {
             *self = Self::new(plan);
             return;
         }
         let interval = state.target.settings.interval;
-        let latest = if waited == Waited::ForTarget {
+        let latest = if waited == Waited::ForTarget || position == Position::Last {
             // After the limit, the slot fails without a request.
             interval + CLOCK_MARGIN
         } else if state.slots().has_row(slot - interval) {
@@ -132,23 +143,33 @@ impl Scraper {
         }
         scraping.storage.db.set_clock(scraping.node.now());
         let span = debug_span!("scrape", group = %state.key, job = state.target.job);
-        let was_late = self.scrape(scraping, plan, slot).instrument(span).await;
+        let was_late = self.scrape(current, position).instrument(span).await;
         // A takeover has waited for another ingester on purpose, so its delay says nothing about this one.
         if !ahead.is_empty() {
             scraping.metrics.takeovers.inc();
-        } else if was_late {
+        } else if was_late && position == Position::First {
             scraping.metrics.late_scrapes.inc();
         }
     }
 
     /// Scrapes the target once: fetches its page, observes the samples, commits them as a row, and reports the result.
     /// Returns true if the scrape has started late.
-    async fn scrape(&mut self, scraping: &Arc<Scraping>, plan: &Plan, slot: Timestamp) -> bool {
+    async fn scrape(&mut self, current: Slot<'_>, position: Position) -> bool {
+        let Slot {
+            scraping,
+            plan,
+            at: slot,
+        } = current;
         let new_cycle = || Box::new(Cycle::new(Arc::clone(&plan.rules)));
         let mut cycle = self.cycle.take().unwrap_or_else(new_cycle);
         cycle.set_rules(&plan.rules);
         let relay = self.relay(scraping, &plan.state);
         let mut attempt = Attempt::fetch(scraping, plan, relay, slot, cycle.page_len()).await;
+        if !current.confirms(&mut attempt, position).await {
+            attempt.discard();
+            return false;
+        }
+        let fetched_at = Instant::now();
         scraping.limiter.teams.until_informed().await;
 
         let cores = if attempt.is_huge() {
@@ -181,8 +202,14 @@ impl Scraper {
             offload.run(commit).await
         };
 
-        let was_late = attempt.is_late();
+        let (was_late, opinion) = (attempt.is_late(), attempt.opinion());
+        let is_stored = committed.is_ok();
         attempt.report(&cycle, observed, committed).await;
+        plan.state.slots().tried = is_stored.then_some((slot, opinion));
+        scraping
+            .metrics
+            .append_duration
+            .observe(fetched_at.elapsed().as_secs_f64());
         self.cycle = Some(cycle);
         was_late
     }

@@ -44,6 +44,34 @@ impl Scrapes for Service {
         Ok(Response::new(v1::WaitForSlotsResponse {}))
     }
 
+    async fn opinions(
+        &self,
+        request: Request<v1::OpinionsRequest>,
+    ) -> Result<Response<v1::OpinionsResponse>, Status> {
+        cluster::check_role(&request, Role::Ingester)?;
+        let v1::OpinionsRequest {
+            groups,
+            slots_millis,
+        } = request.into_inner();
+        let opinion = |(group, slot)| {
+            let target = self
+                .0
+                .targets
+                .get(group)
+                .or_else(|| self.0.targets.moved(group));
+            target.map_or_else(Default::default, |state| {
+                state.slots().opinion(Timestamp::from_millis(slot))
+            })
+        };
+        let opinions = groups
+            .into_iter()
+            .map(GroupKey)
+            .zip(slots_millis)
+            .map(opinion)
+            .collect();
+        Ok(Response::new(v1::OpinionsResponse { opinions }))
+    }
+
     async fn last_slot(
         &self,
         request: Request<v1::LastSlotRequest>,

@@ -1,6 +1,8 @@
 //! How far the slots of one target have been scraped or received.
 use fetch::Contact;
 use model::{Millis, Timestamp};
+use outlier::Standing;
+use proto::v1::{Opinion, opinion::Kind};
 
 /// A scraper without a connection to its target is replaced after this time, which allows for one lost packet.
 const TIME_TO_CONNECT: Millis = Millis::new(1500);
@@ -16,6 +18,12 @@ pub(crate) struct Slots {
     stored: Option<Timestamp>,
     /// The request that waits for the target right now, and when it began.
     pub(crate) request: Option<(Timestamp, Contact)>,
+    /// The last slot that this ingester has scraped, and what it has found.
+    pub(crate) tried: Option<(Timestamp, Opinion)>,
+    /// Whether this ingester lets the others scrape first, although it comes first for the target.
+    pub(crate) goes_last: bool,
+    /// How its scrapes of the target compare with theirs.
+    pub(crate) standing: Standing,
 }
 
 impl Slots {
@@ -41,6 +49,18 @@ impl Slots {
             now > *began + TIME_TO_CONNECT && !contact.is_made()
         };
         self.is_due(now) && !self.is_waiting && !self.request.as_ref().is_some_and(is_cut_off)
+    }
+
+    /// Returns what this ingester has found at `slot`.
+    pub(crate) fn opinion(&self, slot: Timestamp) -> Opinion {
+        match self.tried {
+            Some((tried, opinion)) if tried == slot => opinion,
+            _ if self.is_due(slot) => Opinion {
+                kind: Kind::Pending.into(),
+                took_millis: 0,
+            },
+            _ => Opinion::default(),
+        }
     }
 
     /// Returns true if the target has a request of this ingester, and has not answered yet.

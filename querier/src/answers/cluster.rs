@@ -40,9 +40,23 @@ pub struct Member {
     pub alone_shards: usize,
     /// The shards of which it has yet to copy samples.
     pub lacking_shards: u64,
+    /// The work at which it fails or is far slower while other members succeed. Absent if there is none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub aside: Vec<Aside>,
     /// Absent for an unhealthy member.
     #[serde(flatten)]
     pub usage: Option<Usage>,
+}
+
+/// Work from which a member is set aside.
+#[derive(Debug, Deserialize, JsonSchema, Serialize)]
+pub struct Aside {
+    /// One of `pushes`, `scrapes`, `sending`, `rules`, `notifications`, `queries` and `discovery`.
+    pub work: String,
+    /// One of `error`, `timeout` and `slow`.
+    pub reason: String,
+    /// A sentence that names the member, and who does its work.
+    pub message: String,
 }
 
 /// What a member reports of itself.

@@ -76,8 +76,6 @@ pub(super) struct Scope {
     pub(super) deadline: Instant,
     /// The hedge delay, unless the call waits for slow ingesters.
     pub(super) hedge: Option<Duration>,
-    /// Whether the call waits for an ingester that is known to be unreachable, if data is missing without it.
-    pub(super) waits_for_unreachable: bool,
 }
 
 impl Ingesters {
@@ -137,7 +135,7 @@ impl Ingesters {
             range: scope.range,
             now: self.now(),
         };
-        let (round, deadline) = (Round::new(self, needed, scope), scope.deadline);
+        let (round, deadline) = (Round::new(self, needed), scope.deadline);
         let mut answers = round.run(deadline, hedge, ask).await?;
         answers.answers.dyn_sort_by_key(|(node, _)| *node);
         answers.failures.dyn_sort_by(|a, b| a.member.cmp(&b.member));

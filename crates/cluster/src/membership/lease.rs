@@ -15,7 +15,10 @@ use tonic::{Code, Status};
 use tracing::{debug, info, warn};
 
 use super::{Load, Renewal, lease_log::LeaseLog, usage::UsageMeter};
-use crate::{Cluster, Discoverers, Disk, Identity, Past};
+use crate::{
+    Cluster, Discoverers, Disk, Identity, Past,
+    aside::{Observer, PACKET_BYTES},
+};
 
 /// The pause after a call that failed.
 const RETRY: Duration = Duration::from_millis(250);
@@ -32,6 +35,9 @@ pub(super) struct Holder {
     pub(super) team_series: watch::Sender<Option<v1::TeamSeries>>,
     pub(super) is_stopping: watch::Receiver<bool>,
     pub(super) is_foreign: watch::Sender<bool>,
+    pub(super) observer: Arc<Observer>,
+    /// Whether the leader has answered the last heartbeat without renewing the lease.
+    pub(super) is_withheld: bool,
 }
 
 impl Holder {
@@ -62,8 +68,10 @@ impl Holder {
             loop {
                 tokio::select! {
                     _ = tick.tick() => {}
+                    () = self.observer.new_complaint.notified() => {}
                     Ok(()) = self.is_stopping.changed() => {}
-                    Ok(()) = self.past.disk.changed() => break,
+                    // A join would bring back a member that is set aside.
+                    Ok(()) = self.past.disk.changed(), if !self.is_withheld => break,
                 }
                 let load = load();
                 if load.is_disk_failing {
@@ -84,7 +92,13 @@ impl Holder {
                         return self.node.closed().await;
                     }
                     Ok(answer) => {
-                        log.renewed(sent_at);
+                        self.is_withheld = answer.is_lease_withheld;
+                        if self.is_withheld {
+                            log.failed("it is set aside, since other members find it slow or cannot reach it");
+                        } else {
+                            log.renewed(sent_at);
+                        }
+                        self.observer.set_probed(answer.probed);
                         let is_fresh = sent_at.elapsed() < CLOCK_MARGIN.to_std();
                         if let Some(millis) = answer.majority_time_millis.filter(|_| is_fresh) {
                             self.clock.compare(Timestamp::from_millis(millis));
@@ -106,6 +120,7 @@ impl Holder {
                     Err(status) if status.code() == Code::NotFound => break,
                     Err(status) => {
                         log.failed(status.message());
+                        self.observer.set_probed(Vec::new());
                         tick.reset_after(RETRY);
                     }
                 }
@@ -174,7 +189,7 @@ impl Holder {
         load: Load,
         usage: v1::Usage,
     ) -> Result<v1::HeartbeatResponse, Status> {
-        let request = v1::HeartbeatRequest {
+        let mut request = v1::HeartbeatRequest {
             node: disk.node.0,
             n_series: load.n_series,
             n_targets: load.n_targets,
@@ -190,7 +205,16 @@ impl Holder {
             knows_teams: true,
             team_series: load.team_series,
             team_groups: load.team_groups,
+            aside: load.aside,
+            complaints: load.complaints,
+            doubted: Vec::new(),
+            padding: match self.identity.role {
+                v1::Role::Discoverer => vec![0; PACKET_BYTES],
+                _ => Vec::new(),
+            },
+            is_lease_withheld: self.is_withheld,
         };
+        self.observer.report(&self.cluster.borrow(), &mut request);
         let renewed = self.discoverers.on_leader(|mut client| {
             let time_millis = Some(self.clock.machine_time().as_millis());
             let request = v1::HeartbeatRequest {

@@ -10,8 +10,8 @@ use runtime::Components;
 use tokio::time::{Instant, timeout_at};
 use tonic::Status;
 
-use super::{Messages, WriteError};
-use crate::{Cluster, LocalIngester, MemberChannels as _, request_for};
+use super::{Messages, WriteError, is_outage};
+use crate::{Cluster, LocalIngester, MemberChannels as _, aside::watch_ingester, request_for};
 
 /// What a replica did with its part of a push.
 pub(super) struct Delivery {
@@ -67,8 +67,16 @@ pub(super) async fn send(
             .as_ref()
             .map_or(0, |by_id| by_id.n_samples.len());
         let has_group = request.group.is_some();
-        let answer = timeout_at(deadline, call(member, request, cluster, components)).await;
-        match answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer in time"))) {
+        let in_time = async {
+            let answer = timeout_at(deadline, call(member, request, cluster, components)).await;
+            answer.unwrap_or_else(|_| Err(Status::deadline_exceeded("no answer in time")))
+        };
+        let has_failed = |answer: &Result<_, Status>| {
+            answer.as_ref().is_err_and(|status| {
+                is_outage(status.code()) && !status.metadata().contains_key(SKIP_KEY)
+            })
+        };
+        match watch_ingester(components, member, in_time, has_failed).await {
             Ok(answer) if answer.n_stored_by_id < n_by_id as u64 => {
                 messages = repetition;
                 continue;

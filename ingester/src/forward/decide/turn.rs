@@ -15,6 +15,9 @@ impl View {
 
     /// Returns the shards of `unsent` that are the turn of `me`, and the bundles among them.
     pub(super) fn turn(&self, unsent: &ShardTimes) -> (ShardSet, Vec<Bundle>) {
+        if self.aside.contains(&self.me) {
+            return (ShardSet::EMPTY, Vec::new());
+        }
         let turns = self.by_coverage(unsent);
         let holder = |member: &GroupKey| {
             let (node, _) = turns.iter().find(|one| one.1.contains(member.shard()))?;
@@ -35,7 +38,11 @@ impl View {
         let mut free = unsent.shards();
         let starts = first_times(unsent, free.clone());
         let mut unfit = BTreeMap::new();
-        for node in self.answers.keys() {
+        for node in self
+            .answers
+            .keys()
+            .filter(|node| !self.aside.contains(node))
+        {
             let lacking = self.lacking(&[*node]).intersection(unsent);
             let at_start = starts.iter().fold(ShardSet::EMPTY, |all, (start, shards)| {
                 all.union(&lacking.at(*start).intersection(shards))
@@ -47,7 +54,10 @@ impl View {
             let replicas = self.ranks.iter().map(|(key, own)| (key.1, own.clone()));
             // Former replicas keep their rows, which the new ones need not copy.
             let others = unfit.keys().map(|node| (*node, ShardSet::ALL));
-            for (node, shards) in replicas.chain(others.filter(|_| choice < 2)) {
+            // Any ingester can send the rows that only one which is set aside has.
+            for (node, shards) in
+                replicas.chain(others.filter(|_| choice < 2 || !self.aside.is_empty()))
+            {
                 if let Some(unfit) = unfit.get(&node) {
                     let taken = free.intersection(&shards).difference(&unfit[choice]);
                     free = free.difference(&taken);

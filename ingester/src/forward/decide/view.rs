@@ -27,6 +27,8 @@ pub(crate) struct View {
     pub(super) replicas: Arc<Replicas>,
     /// The shards of which each ingester is the first replica, then the second, and so on.
     pub(super) ranks: BTreeMap<(usize, NodeId), ShardSet>,
+    /// The ingesters that leave the sending to others.
+    pub(super) aside: Vec<NodeId>,
     /// Since when each member has not answered.
     pub(crate) silent: BTreeMap<NodeId, Instant>,
     /// Whether later rows go ahead of those that only silent ingesters may have.
@@ -53,7 +55,9 @@ impl View {
             state_of(self.me).is_some_and(|own| all.all(|one| state_of(one) == Some(own)));
         (self.origins).retain(|node, _| others.contains(node) || reports.contains_key(node));
         self.answers.clear();
+        self.aside.clear();
         for (node, (report, origins)) in reports {
+            self.aside.extend(report.is_aside.then_some(node));
             let known = self.origins.remove(&node);
             if let Some(new) = origins {
                 let known = known.filter(|known| known.digest == new.digest);

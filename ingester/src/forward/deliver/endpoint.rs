@@ -3,9 +3,11 @@
 //! Source: Prometheus, `storage/remote/client.go` and `sendWriteRequestWithBackoff` in `queue_manager.go`.
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
+use cluster::aside::{self, PROBE_BYTES};
 use fetch::{Client, Request};
 use http::StatusCode;
 use model::{Millis, Timestamp};
+use outlier::Trial;
 use remote::{Version, WRITTEN_HEADERS};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -16,7 +18,7 @@ use super::{
     metrics::{ForwardMetrics, QueueMetrics, count},
     settings::QueueSettings,
 };
-use crate::forward::queue::Queue;
+use crate::forward::queue::{PROBE_LIMIT, Queue};
 
 /// The answers with which Prometheus refuses a whole request of version 1 because of one sample.
 const REFUSALS_OF_ALL: [&str; 4] = [
@@ -31,6 +33,9 @@ const MAX_PROBES: usize = 128;
 const MAX_RETRY_AFTER: Duration = Duration::from_secs(3600);
 /// A queue logs one failure in this time.
 const LOG_INTERVAL: Millis = Millis::from_seconds(30);
+
+/// A request that takes longer makes the ingester compare itself with others.
+const SLOW_REQUEST: Duration = Duration::from_secs(2);
 
 /// The receiver of a queue.
 pub(crate) struct Endpoint {
@@ -71,7 +76,7 @@ impl Endpoint {
         self.queue.host.node.now()
     }
 
-    /// Returns true when the receiver has accepted or refused all of `batch`, and false if the sender was stopped before.
+    /// Returns true when the receiver has accepted or refused all of `batch`, and false if the sender was stopped or set aside before.
     pub(crate) async fn send(&self, batch: &Batch) -> bool {
         match self.deliver(batch).await {
             Some(verdict) if verdict.is_refused_for_one && batch.is_divisible() => {
@@ -118,25 +123,49 @@ impl Endpoint {
         }
     }
 
-    /// Repeats a request while it may still succeed. Returns `None` if the sender was stopped meanwhile.
+    fn request(&self) -> Request {
+        let remote = &self.settings.remote;
+        Request::new(remote.url.clone(), remote.timeout.to_std())
+            .with_headers(remote.message.headers())
+            .with_headers(&remote.headers)
+    }
+
+    /// Sends a request without samples.
+    pub(crate) async fn probe(&self) -> Trial {
+        let (request, version) = (self.request(), self.settings.remote.message);
+        let post = self
+            .client
+            .submit(&request, version.content_type(), probe_body(version).into());
+        aside::trial(PROBE_LIMIT, async {
+            post.await.as_ref().is_ok_and(is_served)
+        })
+        .await
+    }
+
+    /// Repeats a request while it may still succeed. Returns `None` if the sender was stopped or set aside meanwhile.
     async fn deliver(&self, batch: &Batch) -> Option<Verdict> {
         let remote = &self.settings.remote;
         let metrics = &self.metrics;
         let counts = batch.counts;
-        let mut request = Request::new(remote.url.clone(), remote.timeout.to_std())
-            .with_headers(remote.message.headers())
-            .with_headers(&remote.headers);
+        let fitness = &self.queue.fitness;
+        let mut request = self.request();
         let mut backoff = remote.queue.min_backoff.max(Millis::new(1));
         let mut n_attempts = 0;
         while batch
             .newest
             .is_none_or(|newest| newest >= self.settings.oldest(self.now()))
         {
+            if fitness.is_aside() {
+                return None;
+            }
             let begun = Instant::now();
-            let response = self
-                .client
-                .submit(&request, remote.message.content_type(), batch.body.clone())
-                .await;
+            let post =
+                self.client
+                    .submit(&request, remote.message.content_type(), batch.body.clone());
+            let response = aside::doubt_after(SLOW_REQUEST, || fitness.checkup.doubt(), post).await;
+            if !response.as_ref().is_ok_and(is_served) {
+                fitness.checkup.doubt();
+            }
             metrics.record_attempt(counts, batch.body.len(), begun.elapsed());
             let is_temporary = |status: StatusCode| {
                 status.is_server_error()
@@ -205,6 +234,28 @@ impl Verdict {
             is_refused_for_one: is_for_one && version == Version::V1,
         }
     }
+}
+
+/// Returns true if another ingester would probably get no better answer. A receiver that asks for a pause must get no probes, either.
+fn is_served(response: &fetch::Response) -> bool {
+    let is_denied = matches!(
+        response.status,
+        StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN
+    );
+    !(is_denied || response.status.is_server_error()) || response.header("retry-after").is_some()
+}
+
+/// Returns a request without samples. Random bytes in a field that no version has keep it large despite compression.
+fn probe_body(version: Version) -> Vec<u8> {
+    const SYMBOLS: u32 = 4;
+    const UNKNOWN: u32 = 1000;
+    let (mut message, mut padding) = (Vec::new(), vec![0; PROBE_BYTES]);
+    if version == Version::V2 {
+        prost::encoding::string::encode(SYMBOLS, &String::new(), &mut message);
+    }
+    fastrand::Rng::with_seed(0).fill(&mut padding);
+    prost::encoding::bytes::encode(UNKNOWN, &padding, &mut message);
+    remote::compress(&message)
 }
 
 /// Returns the pause that a `Retry-After` header asks for, in seconds or as a date.

@@ -79,6 +79,7 @@ impl Lanes {
 
 impl Drop for Lanes {
     fn drop(&mut self) {
+        self.endpoint.metrics.clear_pending();
         self.add_marks();
         let now = self.endpoint.now();
         for (group, mark) in self.answered.partial(now) {

@@ -226,6 +226,12 @@ impl QueueMetrics {
         }
     }
 
+    pub(crate) fn clear_pending(&self) {
+        for gauge in &self.pending {
+            gauge.set(0);
+        }
+    }
+
     pub(crate) fn set_lanes(&self, n_lanes: usize) {
         for gauge in &self.lanes {
             gauge.set(n_lanes as i64);

@@ -85,6 +85,9 @@ impl Peers<'_> {
             }
         };
         let answers = join_all(self.others().into_iter().map(ask)).await;
+        self.0
+            .fitness
+            .record_answers(answers.iter().any(Option::is_some));
         let own = request(view.me);
         let own = move |queue: &Queue| Some((queue.report(), Some(queue.origins(&own)?)));
         let own = self.0.offload(own).await.map(|report| (view.me, report));

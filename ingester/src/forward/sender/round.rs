@@ -61,7 +61,7 @@ struct Reader {
     answers: Option<Option<Vec<Step>>>,
 }
 
-/// Also returns how long the requests took, or `None` if the sender was stopped meanwhile. What the receiver has got is in the marks either way.
+/// Also returns how long the requests took, or `None` if the sender was stopped or set aside meanwhile. What the receiver has got is in the marks either way.
 pub(super) async fn run(
     mut round: Round,
     windows: Vec<Window>,
@@ -94,7 +94,7 @@ pub(super) async fn run(
         let is_open = lanes.send(&mut reader.packer).await;
         let Some(reads) = reads.filter(|_| is_open) else {
             let busy = lanes.finish().await?;
-            return (!endpoint.stop.is_cancelled()).then_some((reader.round, busy));
+            return (is_open && !endpoint.stop.is_cancelled()).then_some((reader.round, busy));
         };
         if !reads.is_empty() {
             let answers = (reader.failed).ask(Vec::from_iter(reads), |to, one| peers.read(to, one));

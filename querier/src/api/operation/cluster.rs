@@ -7,7 +7,7 @@ use model::{NodeId, Shard, Timestamp};
 use proto::{short_name, v1};
 
 use crate::{
-    answers::{Cluster, Epoch, Member, Number, Usage},
+    answers::{Aside, Cluster, Epoch, Member, Number, Usage},
     api::{Answered, Api, Reply},
     query::QueryError,
     times::rfc3339,
@@ -62,7 +62,13 @@ fn member(member: &v1::Member, load: v1::MemberLoad, shards: Shards) -> Member {
     let usage = load
         .usage
         .filter(|_| member.state() != v1::MemberState::Unhealthy);
+    let aside = |aside: &v1::Aside| Aside {
+        work: short_name(aside.work().as_str_name()),
+        reason: short_name(aside.reason().as_str_name()),
+        message: format!("{} {}", member.id, aside.message),
+    };
     Member {
+        aside: load.aside.iter().map(aside).collect(),
         id: member.id.clone(),
         role: short_name(member.role().as_str_name()),
         state: short_name(member.state().as_str_name()),

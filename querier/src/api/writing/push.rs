@@ -18,15 +18,17 @@ use crate::{
         common::body::{self, BodyError},
     },
     metrics::WriteMetrics,
-    write::{SeriesCache, TeamWriter, ValidatedRequest, Validator, senders},
+    write::{
+        SeriesCache, TeamWriter, ValidatedRequest, Validator,
+        places::{Place, Places},
+        senders,
+    },
 };
 
 /// The maximum size of a compressed body. Prometheus sends far less than a megabyte.
 pub(crate) const MAX_BODY_BYTES: usize = 32 << 20;
 /// The maximum size of a decompressed body.
 pub(crate) const MAX_DECODED_BYTES: usize = 128 << 20;
-/// The number of requests that are stored at the same time; more requests wait.
-const CONCURRENCY: usize = 32;
 /// The cache of series may take one of this many parts of the memory.
 const CACHE_PARTS: u64 = 8;
 /// The timeout for ingesters. Prometheus' own timeout is 30 s by default.
@@ -37,7 +39,7 @@ const RETRY_AFTER: &str = "5";
 /// The limits, cache and metrics of the receiver.
 #[derive(Debug)]
 pub(crate) struct Receiver {
-    places: tokio::sync::Semaphore,
+    places: Places,
     cache: SeriesCache,
     pub(crate) metrics: WriteMetrics,
 }
@@ -45,7 +47,7 @@ pub(crate) struct Receiver {
 impl Receiver {
     /// Returns a receiver that updates `metrics`, in a process with `memory` bytes.
     pub(crate) fn new(metrics: WriteMetrics, memory: u64) -> Self {
-        let places = tokio::sync::Semaphore::const_new(CONCURRENCY);
+        let places = Places::new(memory);
         let cache = SeriesCache::new((memory / CACHE_PARTS) as usize);
         Self {
             places,
@@ -164,12 +166,7 @@ pub(crate) async fn receive(
     let memory = api.engine.new_request();
     let body = body::receive(body, MAX_BODY_BYTES, &memory).await?;
     // A client that stalls takes no place.
-    let _place = api
-        .receiver
-        .places
-        .acquire()
-        .await
-        .expect("it is never closed");
+    let place = api.receiver.places.enter().await;
     let request = validate(api, &memory, |validator, reserve| {
         decode(validator, body, reserve)
     })
@@ -178,7 +175,7 @@ pub(crate) async fn receive(
         .engine
         .cluster()
         .map_err(|_| WriteRejection::Cluster("the cluster is not known yet"))?;
-    let stored = tokio::time::timeout(TIMEOUT, store(api, &cluster, request, &memory)).await;
+    let stored = tokio::time::timeout(TIMEOUT, store(api, &cluster, request, &memory, place)).await;
     stored.map_err(|_| WriteRejection::Cluster("the ingesters took too long"))?
 }
 
@@ -225,6 +222,7 @@ async fn store(
     cluster: &Cluster,
     mut request: ValidatedRequest,
     memory: &Arc<RequestMemory>,
+    mut place: Place<'_>,
 ) -> Result<Stored, WriteRejection> {
     let (components, mut stored) = (&api.engine.components, Stored::default());
     let ha = api.settings.push.ha.as_ref();
@@ -235,7 +233,7 @@ async fn store(
     if is_elected.contains(&false) {
         request.drop_standbys(&is_elected);
     }
-    write(api, &request, &mut stored).await?;
+    write(api, &request, memory, &mut place, &mut stored).await?;
     if !request.deltas.is_empty() {
         let totals = senders::accumulate(cluster, components, &request.deltas).await?;
         let n_expected = (request.deltas.len() as u64).saturating_sub(totals.n_joined);
@@ -247,7 +245,7 @@ async fn store(
         totals.reason = (totals.n_refused > 0).then(|| {
             "out of order sample: a later delta of the series was added already".to_owned()
         });
-        write(api, &totals, &mut stored).await?;
+        write(api, &totals, memory, &mut place, &mut stored).await?;
     }
     if let Some(ha) = ha {
         let all = request.origins.senders.iter().zip(is_elected);
@@ -305,16 +303,20 @@ async fn judge(
 async fn write(
     api: &Api,
     request: &ValidatedRequest,
+    memory: &RequestMemory,
+    place: &mut Place<'_>,
     stored: &mut Stored,
 ) -> Result<(), WriteError> {
     let metrics = &api.receiver.metrics;
     metrics.invalid_labels.inc_by(request.n_invalid);
-    let written = cluster::write(
-        &request.push,
-        &api.engine.view.cluster,
-        &api.engine.components,
-    )
-    .await?;
+    let written = place
+        .write(
+            &request.push,
+            memory.n_bytes(),
+            &api.engine.view.cluster,
+            &api.engine.components,
+        )
+        .await?;
     let (n_stored, n_refused) = (
         request.n_samples.saturating_sub(written.n_refused),
         request.n_refused + written.n_refused,

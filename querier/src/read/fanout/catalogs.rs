@@ -1,7 +1,7 @@
 //! Keeps the last catalog of each ingester, so that rules can run without an unreachable one that has none of their metrics or jobs.
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use cluster::{Cluster, IngesterError};
+use cluster::{Cluster, IngesterError, aside::watch_ingester};
 use coverage::{Coverage, ShardSet};
 use futures::{StreamExt as _, stream::FuturesUnordered};
 use model::{
@@ -32,13 +32,33 @@ pub(super) struct Contact {
     catalog: Option<LastCatalog>,
     /// Whether the last request had no answer.
     is_unreachable: bool,
+    /// Whether a request since the last answer has hung.
+    is_silent: bool,
 }
 
 impl Ingesters {
     /// Returns true if an ingester has not answered the last request for its catalog.
-    pub(super) fn is_unreachable(&self, node: NodeId) -> bool {
+    fn is_unreachable(&self, node: NodeId) -> bool {
         let contacts = self.contacts.lock();
         contacts.get(&node).is_some_and(|last| last.is_unreachable)
+    }
+
+    /// Returns true if a call of an ingester would hang. One that refuses calls costs no time, and may be back already.
+    pub(super) fn is_silent(&self, node: NodeId) -> bool {
+        self.contacts
+            .lock()
+            .get(&node)
+            .is_some_and(|last| last.is_silent)
+    }
+
+    /// Returns true if there are ingesters in other processes, and none of them can be reached.
+    pub(crate) fn are_all_unreachable(&self) -> bool {
+        let cluster = Arc::clone(&self.cluster.borrow());
+        let nodes = ingesters_of(&cluster);
+        !nodes.is_empty()
+            && nodes
+                .into_iter()
+                .all(|node| self.is_unreachable(NodeId(node)))
     }
 
     /// Returns the last catalogs of the ingesters that the querier and the leader have lost at about the same time. They have
@@ -91,14 +111,21 @@ impl Ingesters {
             let cluster = Arc::clone(&self.cluster.borrow());
             let client = cluster
                 .member(node)
-                .and_then(|member| self.client(&cluster, member).ok());
-            let Some(client) = client.filter(|client| !client.is_local()) else {
+                .and_then(|member| Some((member, self.client(&cluster, member).ok()?)));
+            let Some((member, client)) = client.filter(|(_, client)| !client.is_local()) else {
                 self.contacts.lock().remove(&node);
                 return node;
             };
+            let began = Instant::now();
             let late = || Err(IngesterError::Failed(super::LATE.to_owned()));
-            let answer = timeout(TIMEOUT, client.catalog(&mut names)).await;
-            match answer.unwrap_or_else(|_| late()) {
+            let in_time = async {
+                timeout(TIMEOUT, client.catalog(&mut names))
+                    .await
+                    .unwrap_or_else(|_| late())
+            };
+            let has_failed =
+                |answer: &Result<_, _>| matches!(answer, Err(IngesterError::Failed(_)));
+            match watch_ingester(&self.components, member, in_time, has_failed).await {
                 Ok(coverage) => {
                     let (names, received) = (Arc::clone(&names), Instant::now());
                     let contact = Contact {
@@ -108,13 +135,21 @@ impl Ingesters {
                             received,
                         }),
                         is_unreachable: false,
+                        is_silent: false,
                     };
                     self.contacts.lock().insert(node, contact);
                 }
                 Err(IngesterError::Rejected(_)) => drop(self.contacts.lock().remove(&node)),
                 Err(error) => {
                     debug!(node = node.0, %error, "requesting the catalog failed");
-                    self.contacts.lock().entry(node).or_default().is_unreachable = true;
+                    let mut contacts = self.contacts.lock();
+                    let contact = contacts.entry(node).or_default();
+                    contact.is_unreachable = true;
+                    if began.elapsed() >= PERIOD {
+                        contact.is_silent = true;
+                        // Queries do without the ingester until a request has an answer.
+                        continue;
+                    }
                 }
             }
             sleep(PERIOD).await;

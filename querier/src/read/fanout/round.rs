@@ -9,17 +9,13 @@ use proto::v1;
 use tokio::time::{Instant, timeout_at};
 use tracing::Instrument as _;
 
-use super::{
-    Answers, Failure, Ingesters, LATE, ReadError, Scope, Standing, is_complete, name, run_call,
-};
+use super::{Answers, Failure, Ingesters, LATE, ReadError, Standing, is_complete, name, run_call};
 use crate::read::completeness::Needed;
 
 /// A call in progress.
 pub(super) struct Round<'a, T> {
     ingesters: &'a Ingesters,
     needed: Needed<'a>,
-    /// See [`Scope::waits_for_unreachable`].
-    waits_for_unreachable: bool,
     begun: Instant,
     answers: Answers<T>,
     /// Whether the answers so far are complete.
@@ -40,14 +36,13 @@ struct Pending {
 }
 
 impl<'a, T: Send + 'static> Round<'a, T> {
-    pub(super) fn new(ingesters: &'a Ingesters, needed: Needed<'a>, scope: Scope) -> Self {
+    pub(super) fn new(ingesters: &'a Ingesters, needed: Needed<'a>) -> Self {
         let answers = Answers::none();
         let members = needed.cluster.members_of(v1::Role::Ingester);
         let (skipped, next) = members.partition(|member| ingesters.has_just_failed(member));
         Self {
             ingesters,
             needed,
-            waits_for_unreachable: scope.waits_for_unreachable,
             begun: Instant::now(),
             answers,
             has_all: false,
@@ -149,9 +144,9 @@ impl<'a, T: Send + 'static> Round<'a, T> {
             .map(|call| call.standing.patience(elapsed, hedge))
             .max()?;
         self.has_all = self.has_all || is_complete(self.answers.missing_of(self.needed));
-        let is_unreachable = |node: &NodeId| self.ingesters.is_unreachable(*node);
-        if !self.waits_for_unreachable && self.pending.keys().all(is_unreachable) {
-            return Some(Standing::Suspect.patience(elapsed, None));
+        let is_silent = |node: &NodeId| self.ingesters.is_silent(*node);
+        if self.pending.keys().all(is_silent) {
+            return Some(Standing::Suspect.patience(elapsed, hedge.filter(|_| self.has_all)));
         }
         self.has_all.then_some(longest)
     }

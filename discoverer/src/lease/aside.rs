@@ -1,0 +1,217 @@
+//! Decides from the complaints of members which ingesters get no lease. `docs/internals/replication/outliers.md` has the rules.
+use std::{cmp::Reverse, collections::BTreeMap, time::Duration};
+
+use model::{
+    NodeId, ReplicationFactor,
+    protocol::{HEARTBEAT, LEASE},
+};
+use proto::v1::{self, AsideReason, Work};
+
+use super::{LeaseStatus, Leases};
+use crate::state::{Role, State};
+
+/// How many members of each role probe, however large the cluster is.
+const N_OBSERVERS: usize = 5;
+/// How many doubted ingesters are probed at once, and how many others beside them.
+const N_SUSPECTS: usize = 3;
+const N_REFERENCES: usize = 4;
+/// How long an ingester is probed after a doubt.
+const DOUBT: Duration = Duration::from_secs(10);
+/// The time in which a new leader hears the complaints of all observers.
+const HEARING: Duration = HEARTBEAT.saturating_mul(3);
+
+/// What the leader has concluded from the last heartbeats.
+#[derive(Clone, Debug, Default)]
+pub(super) struct Outliers {
+    /// For each doubted ingester, when each member has last doubted it.
+    doubts: BTreeMap<NodeId, BTreeMap<NodeId, Duration>>,
+    /// The members whose complaints count, by role.
+    observers: [Vec<NodeId>; 3],
+    probed: Vec<NodeId>,
+    /// The members about which enough observers complain.
+    blamed: BTreeMap<NodeId, AsideReason>,
+    /// Those of them whose leases are not renewed.
+    withheld: Vec<NodeId>,
+}
+
+impl Leases {
+    /// Records that the calls of `member` to the `doubted` ingesters were slow or have failed.
+    pub(crate) fn record_doubts(&mut self, member: NodeId, doubted: &[u32], now: Duration) {
+        for node in doubted {
+            self.outliers
+                .doubts
+                .entry(NodeId(*node))
+                .or_default()
+                .insert(member, now);
+        }
+    }
+
+    /// Returns the ingesters that `member` should probe.
+    pub(crate) fn probed_by(&self, member: NodeId) -> Vec<u32> {
+        let is_observer = self
+            .outliers
+            .observers
+            .iter()
+            .any(|of_role| of_role.contains(&member));
+        self.outliers
+            .probed
+            .iter()
+            .filter(|_| is_observer)
+            .map(|node| node.0)
+            .collect()
+    }
+
+    /// Returns true if a heartbeat of `node` does not renew its lease. `was_withheld` is what the last leader has told it.
+    pub(crate) fn withholds(&self, node: NodeId, was_withheld: bool, now: Duration) -> bool {
+        self.outliers.withheld.contains(&node) || (was_withheld && now < HEARING)
+    }
+
+    /// Draws the conclusions from the heartbeats up to `now`.
+    pub(crate) fn judge_outliers(&mut self, state: &State, now: Duration) {
+        self.outliers.doubts.retain(|_, doubters| {
+            doubters.retain(|_, at| now < *at + DOUBT);
+            !doubters.is_empty()
+        });
+        self.outliers.observers = [Role::Ingester, Role::Querier, Role::Ruler].map(|role| {
+            // A member that a new leader has not heard yet counts as content.
+            let members = state.members.iter().filter(|(node, member)| {
+                member.role == role && self.status(**node, now) != LeaseStatus::Expired
+            });
+            members.map(|(node, _)| *node).take(N_OBSERVERS).collect()
+        });
+        let running = state
+            .members
+            .keys()
+            .filter(|node| self.is_heard(**node, now));
+        self.outliers.blamed = running
+            .filter_map(|node| Some((*node, self.blame(state, *node)?)))
+            .collect();
+        self.outliers.withheld = self.choose_withheld(state, now);
+        self.outliers.probed = self.choose_probed(state, now);
+    }
+
+    /// Returns true if `node` still sends heartbeats, whether they renew its lease or not.
+    fn is_heard(&self, node: NodeId, now: Duration) -> bool {
+        self.by_node
+            .get(&node)
+            .is_some_and(|lease| now < lease.heard_until)
+    }
+
+    fn complaint(&self, state: &State, observer: NodeId, about: NodeId) -> Option<AsideReason> {
+        let mut complaints = self.by_node.get(&observer)?.load.complaints.iter();
+        let found = complaints.find(|one| {
+            one.node == about.0 && one.disk_version == state.members[&about].disk_version
+        });
+        found.map(v1::Complaint::reason)
+    }
+
+    /// Returns a reason if most observers of one role complain about `node`, and at least two. One machine may have a member of each role.
+    fn blame(&self, state: &State, node: NodeId) -> Option<AsideReason> {
+        // An ingester that only its peers cannot reach holds up no push.
+        let [_, writers @ ..] = &self.outliers.observers;
+        writers
+            .iter()
+            .flatten()
+            .find_map(|writer| self.complaint(state, *writer, node))?;
+        self.outliers.observers.iter().find_map(|of_role| {
+            let others = of_role.iter().filter(|observer| **observer != node);
+            let reasons = Vec::from_iter(
+                others
+                    .clone()
+                    .filter_map(|observer| self.complaint(state, *observer, node)),
+            );
+            (reasons.len() > (others.count() / 2).max(1)).then(|| reasons[0])
+        })
+    }
+
+    /// Chooses among the blamed ingesters. Each needs a stand-in, and every shard must keep an owner with a lease.
+    fn choose_withheld(&self, state: &State, now: Duration) -> Vec<NodeId> {
+        let map = state.map();
+        let owners = map.members().iter().copied();
+        let (mut blamed, others): (Vec<_>, Vec<_>) =
+            owners.partition(|node| self.outliers.blamed.contains_key(node));
+        let is_down = |node: &&NodeId| {
+            self.status(**node, now) == LeaseStatus::Expired
+                || state
+                    .members
+                    .get(node)
+                    .is_none_or(|member| member.away_since().is_some())
+        };
+
+        let n_copies = state.replication.map_or(1, ReplicationFactor::get);
+        let n_dispensable = (n_copies - 1).min(map.members().len().saturating_sub(n_copies));
+        let room = n_dispensable.saturating_sub(others.iter().filter(is_down).count());
+        // Whoever is aside already stays so.
+        blamed.sort_by_key(|node| self.by_node[node].expires);
+        blamed.truncate(room);
+        blamed
+    }
+
+    /// Chooses the ingesters with the most complaints and doubts, and some others to compare them with.
+    fn choose_probed(&self, state: &State, now: Duration) -> Vec<NodeId> {
+        let suspicion = |node: &NodeId| {
+            let observers = self.outliers.observers.iter().flatten();
+            let n_complaints = observers
+                .filter_map(|observer| self.complaint(state, *observer, *node))
+                .count();
+            (
+                n_complaints,
+                self.outliers.doubts.get(node).map_or(0, BTreeMap::len),
+            )
+        };
+        let ingesters = state.ingesters().map(|(node, _)| node);
+        let mut running = Vec::from_iter(ingesters.filter(|node| self.is_heard(*node, now)));
+        running.sort_by_cached_key(|node| Reverse(suspicion(node)));
+        if running.len() < 2 || suspicion(&running[0]) == (0, 0) {
+            return Vec::new();
+        }
+        if running.len() > N_SUSPECTS + N_REFERENCES {
+            running.drain(N_SUSPECTS..running.len() - N_REFERENCES);
+        }
+        running
+    }
+
+    /// Returns the work at which `node` does worse than other members, by its own account and by theirs.
+    pub(crate) fn aside(&self, state: &State, node: NodeId, now: Duration) -> Vec<v1::Aside> {
+        // A member that has just died is blamed, too, until its lease ends.
+        let is_running = |heard_until: Duration| now + LEASE < heard_until + HEARING;
+        let Some(lease) = self
+            .by_node
+            .get(&node)
+            .filter(|lease| is_running(lease.heard_until))
+        else {
+            return Vec::new();
+        };
+        let by_others = self.outliers.blamed.get(&node).map(|reason| {
+            let symptom = match reason {
+                AsideReason::Error => "cannot be called",
+                AsideReason::Timeout => "does not answer in time",
+                AsideReason::Slow => "is far slower than its peers",
+            };
+            let (work, remedy) = match state.members.get(&node).map(|member| member.role) {
+                Some(Role::Querier) => (Work::Queries, "rulers ask other queriers"),
+                _ if self.outliers.withheld.contains(&node)
+                    || !state.map().members().contains(&node) =>
+                {
+                    (Work::Pushes, "other ingesters store its new samples")
+                }
+                _ => (
+                    Work::Pushes,
+                    "pushes wait for it, since no further ingester can be spared",
+                ),
+            };
+            v1::Aside {
+                work: work.into(),
+                reason: (*reason).into(),
+                message: format!("{symptom}; {remedy}"),
+            }
+        });
+        by_others
+            .into_iter()
+            .chain(lease.load.aside.iter().cloned())
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests;
