@@ -11,6 +11,7 @@
 mod args;
 mod configuration;
 mod evaluation;
+mod fitness;
 mod groups;
 mod metrics;
 mod notify;

@@ -14,15 +14,18 @@ mod tests;
 
 use std::{collections::BTreeSet, sync::Arc};
 
+use cluster::aside::Checkup;
 use config::{Alertmanagers, Discovery, alertmanager_urls};
 use fetch::Client;
+use futures::{StreamExt as _, future::join_all, stream::FuturesUnordered};
+use outlier::Trial;
 use parking_lot::Mutex;
 use proto::v1;
 use runtime::Components;
 use tokio::{sync::watch, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 
-use self::alertmanager::Alertmanager;
+use self::alertmanager::{Alertmanager, PROBE_LIMIT};
 pub(crate) use self::notification::PostableAlert;
 use crate::{QueueSettings, configuration::LoadedConfig, metrics::Metrics};
 
@@ -61,6 +64,8 @@ pub(crate) struct Notifier {
     state: Arc<Mutex<State>>,
     queue: QueueSettings,
     metrics: Metrics,
+    /// Whether other rulers reach Alertmanager better than this one.
+    pub(crate) checkup: Arc<Checkup>,
 }
 
 impl Notifier {
@@ -68,6 +73,7 @@ impl Notifier {
         metrics.queue_capacity.set(queue.capacity as i64);
         Self {
             state: Arc::new(Mutex::new(State::Starting(Vec::new()))),
+            checkup: Arc::new(Checkup::new(v1::Work::Notifications, "", PROBE_LIMIT)),
             queue,
             metrics,
         }
@@ -86,6 +92,25 @@ impl Notifier {
             }
             State::Started(sections) => sections.iter().for_each(|section| section.push(&alerts)),
         }
+    }
+
+    /// Returns a trial for each section: that of its best Alertmanager, since one is enough for an alert to reach people.
+    pub(crate) async fn probe(&self) -> Vec<Trial> {
+        if self.queue.is_shadow {
+            return Vec::new();
+        }
+        let best = |(_, alertmanagers): (_, Vec<Arc<Alertmanager>>)| async move {
+            let mut probes =
+                FuturesUnordered::from_iter(alertmanagers.iter().map(|one| one.probe()));
+            let mut best = Trial::Failed;
+            while !matches!(best, Trial::Took(_))
+                && let Some(trial) = probes.next().await
+            {
+                best = best.min(trial);
+            }
+            best
+        };
+        join_all(self.sections().into_iter().map(best)).await
     }
 
     /// Sends the queued alerts to the Alertmanagers of the current configuration. After `stop`, sends those that are left.
@@ -157,7 +182,7 @@ impl Notifier {
                     let new =
                         Alertmanager::new(url, client, timeout, self.queue, self.metrics.clone());
                     let new = Arc::new(new);
-                    loops.spawn(Arc::clone(&new).run());
+                    loops.spawn(Arc::clone(&new).run(Arc::clone(&self.checkup)));
                     new
                 };
                 Section {

@@ -38,6 +38,7 @@ pub(crate) struct Follower {
     pub(crate) channels: Channels,
     pub(crate) clock: Arc<dyn Clock>,
     pub(crate) states: Arc<States>,
+    pub(crate) presence: watch::Receiver<v1::Presence>,
     pub(crate) peers: watch::Sender<Peers>,
 }
 
@@ -100,12 +101,20 @@ impl Follower {
         let mut client = client.max_decoding_message_size(MAX_MESSAGE_BYTES);
         let opened = timeout(SILENCE, client.follow(v1::FollowRequest {})).await;
         let mut updates = opened.map_err(silent)??.into_inner();
+        let mut is_outranked = false;
         loop {
             let update = timeout(SILENCE, updates.message())
                 .await
                 .map_err(silent)??;
             let update = update.ok_or_else(|| Status::unavailable("it has stopped"))?;
-            self.states.adopt(update.rules, self.clock.now());
+            if !is_outranked {
+                self.states.adopt(update.rules, self.clock.now());
+            }
+            // An unfit ruler that hears no other one goes on evaluating. Its progress would make this one skip evaluations, and their notifications.
+            let is_unfit = update
+                .presence
+                .is_some_and(|theirs| theirs.is_ready && !theirs.can_query);
+            is_outranked = is_unfit && self.presence.borrow().can_query;
             self.record(&member.id, update.presence);
         }
     }

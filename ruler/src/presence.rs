@@ -12,6 +12,7 @@ use tokio::{
 
 use crate::{
     configuration::LoadedConfig,
+    fitness::Fitness,
     peers::{Peers, SILENCE},
     queriers::Queriers,
 };
@@ -65,6 +66,7 @@ pub(crate) struct Reporter {
     pub(crate) peers: watch::Receiver<Peers>,
     pub(crate) alertmanagers: watch::Receiver<v1::AlertmanagersResponse>,
     pub(crate) queriers: Arc<Queriers>,
+    pub(crate) fitness: Fitness,
     pub(crate) pulse: Arc<Pulse>,
     pub(crate) readiness: Readiness,
     pub(crate) presence: watch::Sender<v1::Presence>,
@@ -136,7 +138,7 @@ impl Reporter {
         v1::Presence {
             node: member.map_or(0, |member| member.node),
             is_ready: self.pulse.is_steady(),
-            can_query: self.queriers.is_reachable(),
+            can_query: self.fitness.is_fit(),
             has_lease: self.membership.is_leased(),
             config_version: config.version,
             edited_at_millis: config.edited_at.map(|at| at.as_millis()),

@@ -1,4 +1,6 @@
 //! Runs the queries of rules on queriers.
+mod comparison;
+
 use std::{
     collections::BTreeMap,
     error::Error as _,
@@ -8,10 +10,14 @@ use std::{
     },
 };
 
-use cluster::{Cluster, MemberChannels as _};
+use cluster::{
+    Cluster, MemberChannels as _,
+    aside::{Checkup, doubt_after},
+};
 use model::{
     DynSort as _, Fingerprint, Labels, Matcher, Millis, Sample, TimeRange, Timestamp, Value,
 };
+use outlier::SLOW_MARGIN;
 use parking_lot::Mutex;
 use promql::ast::VectorSelector;
 use proto::{
@@ -23,6 +29,12 @@ use runtime::Components;
 use tokio::sync::watch;
 use tonic::{Code, Status};
 
+use self::comparison::Comparison;
+pub(crate) use self::comparison::PROBE_LIMIT;
+
+/// A query for recent samples that costs next to nothing.
+const PROBE_QUERY: &str = r#"ALERTS{alertname=""}"#;
+
 /// The queriers of the cluster.
 pub(crate) struct Queriers {
     cluster: watch::Receiver<Arc<Cluster>>,
@@ -32,6 +44,9 @@ pub(crate) struct Queriers {
     /// The address that has answered last. It is asked first, since finding out that a querier hangs takes seconds.
     preferred: Mutex<String>,
     is_reachable: AtomicBool,
+    comparison: Comparison,
+    /// Whether other rulers get their data better than this one.
+    pub(crate) checkup: Checkup,
 }
 
 impl Queriers {
@@ -46,6 +61,8 @@ impl Queriers {
             components,
             preferred: Mutex::default(),
             is_reachable: AtomicBool::new(true),
+            comparison: Comparison::default(),
+            checkup: Checkup::new(v1::Work::Rules, "", PROBE_LIMIT),
         }
     }
 
@@ -60,12 +77,7 @@ impl Queriers {
             queriers: self,
             confined_to: None,
         };
-        let answer = source.instant(
-            r#"ALERTS{alertname=""}"#,
-            source.now(),
-            Completeness::Required,
-            &[],
-        );
+        let answer = source.instant(PROBE_QUERY, source.now(), Completeness::Required, &[]);
         answer.await.is_ok()
     }
 
@@ -77,7 +89,13 @@ impl Queriers {
         let mut all: Vec<_> = members
             .chain(self.others.iter().map(|other| (true, other)))
             .collect();
-        all.dyn_sort_by_key(|(is_doubtful, address)| (**address != *preferred, *is_doubtful));
+        all.dyn_sort_by_key(|(is_doubtful, address)| {
+            (
+                self.comparison.is_aside(address),
+                **address != *preferred,
+                *is_doubtful,
+            )
+        });
         all.into_iter()
             .map(|(_, address)| address.clone())
             .collect()
@@ -88,7 +106,7 @@ impl Queriers {
         let (mut answered, mut unanswered) = (None, None);
         let n_known = request.known.len() / 2;
         for address in self.addresses() {
-            let status = match self.call(&address, request.clone()).await {
+            let status = match self.watched_call(&address, request.clone()).await {
                 Ok(response) if response.incomplete.is_some() => {
                     answered = Some(answer(response, n_known));
                     continue;
@@ -125,6 +143,31 @@ impl Queriers {
             .store(answered.is_some(), Ordering::Relaxed);
         let unanswered = unanswered.unwrap_or_else(|| "the cluster has no querier".to_owned());
         answered.unwrap_or(Err(QueryError::Unreachable(unanswered)))
+    }
+
+    /// Like [`Self::call`], but trouble raises a doubt, and the call ends if the querier is set aside for it.
+    async fn watched_call(
+        &self,
+        address: &str,
+        request: v1::InstantRequest,
+    ) -> Result<v1::InstantResponse, Status> {
+        let doubt = || {
+            self.comparison.doubts.notify_one();
+            self.checkup.doubt();
+        };
+        let answer = tokio::select! {
+            biased;
+            answer = doubt_after(SLOW_MARGIN, doubt, self.call(address, request)) => answer,
+            () = self.comparison.until_set_aside(address) => Err(Status::cancelled("it is slower than other queriers")),
+        };
+        let lacks_data = match &answer {
+            Ok(response) => response.incomplete.is_some(),
+            Err(status) => status.code() == Code::Unavailable || status.source().is_some(),
+        };
+        if lacks_data {
+            doubt();
+        }
+        answer
     }
 
     async fn call(

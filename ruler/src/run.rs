@@ -1,18 +1,18 @@
 //! Starts the tasks of a ruler.
-use std::{sync::Arc, time::Duration};
+use std::{sync::Arc, sync::OnceLock, time::Duration};
 
 use cluster::{Configurations, Load, Membership, Past};
 use futures::future::BoxFuture;
 use prometheus_client::registry::Registry;
-use proto::{MAX_MESSAGE_BYTES, v1::ruler_server::RulerServer};
+use proto::{MAX_MESSAGE_BYTES, v1::probes_server::ProbesServer, v1::ruler_server::RulerServer};
 use runtime::{Components, ListenError, Readiness, TaskError, Tasks, base_router};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
-    Settings, configuration::watch_configuration, evaluation::Evaluator, groups::Scheduler,
-    metrics::Metrics, notify::Notifier, outbox::Outbox, peers::Follower, presence::Reporter,
-    queriers::Queriers, service::Service, states::States,
+    Settings, configuration::watch_configuration, evaluation::Evaluator, fitness::Fitness,
+    groups::Scheduler, metrics::Metrics, notify::Notifier, outbox::Outbox, peers::Follower,
+    presence::Reporter, queriers::Queriers, service::Service, states::States,
 };
 
 /// How long the last samples and notifications may take at shutdown.
@@ -51,6 +51,9 @@ pub fn run(
         let readiness = Readiness::default();
         let probes = base_router(&components, readiness.clone());
 
+        // Heartbeats report the fitness, whose parts need the membership.
+        let reported = Arc::<OnceLock<Fitness>>::default();
+        let fitness = Arc::clone(&reported);
         let membership = Membership::start(
             &mut tasks,
             &components,
@@ -58,6 +61,11 @@ pub fn run(
             Past::default(),
             move || Load {
                 is_shadow: settings.queue.is_shadow,
+                aside: fitness.get().map(Fitness::report).unwrap_or_default(),
+                complaints: fitness
+                    .get()
+                    .map(|fitness| fitness.queriers.complaints())
+                    .unwrap_or_default(),
                 ..Load::default()
             },
         );
@@ -71,6 +79,18 @@ pub fn run(
         let notifier = Notifier::new(settings.queue, metrics.clone());
         let (presence, peers) = (watch::Sender::default(), watch::Sender::default());
 
+        let fitness = reported.get_or_init(|| Fitness {
+            queriers: Arc::clone(&queriers),
+            notifier: notifier.clone(),
+            states: Arc::clone(&states),
+            presence: presence.subscribe(),
+            peers: peers.subscribe(),
+        });
+        let checkups =
+            fitness
+                .clone()
+                .run(id.clone(), cluster.clone(), components.channels.clone());
+        tasks.spawn_until_stopped("checkups", checkups);
         let service = Service {
             states: Arc::clone(&states),
             notifier: notifier.clone(),
@@ -106,6 +126,7 @@ pub fn run(
             peers: peers.subscribe(),
             alertmanagers: alertmanagers.clone(),
             queriers,
+            fitness: fitness.clone(),
             pulse,
             readiness: readiness.clone(),
             presence,
@@ -116,6 +137,7 @@ pub fn run(
             channels: components.channels.clone(),
             clock: Arc::clone(&components.clock),
             states,
+            presence: reporter.presence.subscribe(),
             peers,
         };
         tasks.spawn_until_stopped("presence", reporter.run());
@@ -131,7 +153,8 @@ pub fn run(
             Ok::<_, TaskError>(())
         });
         let service = RulerServer::new(service).max_encoding_message_size(MAX_MESSAGE_BYTES);
-        let routes = tonic::service::Routes::new(service);
+        let routes =
+            tonic::service::Routes::new(service).add_service(ProbesServer::new(fitness.clone()));
         listeners.grpc.start(&mut tasks, routes);
         tasks.spawn("http", move |stop| listeners.http.serve(probes, stop));
         Ok(tasks.run(SHUTDOWN_TIMEOUT).await?)

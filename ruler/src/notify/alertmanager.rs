@@ -3,7 +3,9 @@
 //! Source: `notifier/sendloop.go` in Prometheus.
 use std::{collections::VecDeque, sync::Arc, time::Duration};
 
+use cluster::aside::{self, Checkup, PROBE_BYTES};
 use fetch::Client;
+use outlier::{SLOW_MARGIN, Trial};
 use parking_lot::Mutex;
 use runtime::Chain;
 use tokio::sync::Notify;
@@ -15,6 +17,9 @@ use crate::{
     QueueSettings,
     metrics::{AlertmanagerLabel, Metrics},
 };
+
+/// How long Alertmanager may take to accept an empty list of alerts.
+pub(super) const PROBE_LIMIT: Duration = Duration::from_secs(2);
 
 /// The queue of one Alertmanager. Each has its own, so that a slow one does not delay the others.
 pub(super) struct Alertmanager {
@@ -90,7 +95,7 @@ impl Alertmanager {
     }
 
     /// Sends the queued alerts as they come.
-    pub(super) async fn run(self: Arc<Self>) {
+    pub(super) async fn run(self: Arc<Self>, checkup: Arc<Checkup>) {
         let label = self.label();
         // From now on, the metrics exist.
         drop(self.metrics.alerts_sent.get_or_create(&label));
@@ -99,7 +104,7 @@ impl Alertmanager {
         loop {
             let batch = self.next_batch();
             if !batch.is_empty() {
-                self.send(&batch).await;
+                self.send(&batch, &checkup).await;
             } else if self.closed.is_cancelled() {
                 break;
             } else {
@@ -124,11 +129,24 @@ impl Alertmanager {
         batch
     }
 
-    async fn send(&self, batch: &[Arc<PostableAlert>]) {
+    /// Sends an empty list of alerts.
+    pub(super) async fn probe(&self) -> Trial {
+        let body = format!("[{}]", " ".repeat(PROBE_BYTES)).into_bytes();
+        let post = async {
+            self.client
+                .post_json(&self.url, body, self.timeout)
+                .await
+                .is_ok()
+        };
+        aside::trial(PROBE_LIMIT, post).await
+    }
+
+    async fn send(&self, batch: &[Arc<PostableAlert>], checkup: &Checkup) {
         let alerts: Vec<&PostableAlert> = batch.iter().map(|alert| &**alert).collect();
         let body = serde_json::to_vec(&alerts).expect("strings are valid JSON");
         let begun = tokio::time::Instant::now();
-        let sent = self.client.post_json(&self.url, body, self.timeout).await;
+        let post = self.client.post_json(&self.url, body, self.timeout);
+        let sent = aside::doubt_after(SLOW_MARGIN, || checkup.doubt(), post).await;
         let (label, n_alerts) = (self.label(), batch.len());
         match sent {
             Ok(_) => {
@@ -138,6 +156,7 @@ impl Alertmanager {
                 seconds.observe(begun.elapsed().as_secs_f64());
             }
             Err(error) => {
+                checkup.doubt();
                 warn!(alertmanager = self.url, n_alerts, error = %Chain(&error), "sending alerts failed");
                 let errors = self.metrics.notification_errors.get_or_create(&label);
                 errors.inc_by(n_alerts as u64);

@@ -65,7 +65,7 @@ impl Notifier {
     }
 
     /// Returns the relabeling rules and the Alertmanagers of each section that has any Alertmanager.
-    fn sections(&self) -> Vec<(Vec<RelabelRule>, Vec<Arc<Alertmanager>>)> {
+    pub(super) fn sections(&self) -> Vec<(Vec<RelabelRule>, Vec<Arc<Alertmanager>>)> {
         let State::Started(sections) = &*self.state.lock() else {
             return Vec::new();
         };
