@@ -38,6 +38,22 @@ tests:
               description: "Pleiades runs without this member. `kubectl -n pleiades describe pod ingester-2` shows what it waits for. After a drain, its volume may be bound to the drained node."
               runbook_url: /runbooks/pleiadesmemberpending
       - {alertname: PleiadesMemberPending, eval_time: 12m}
+  - name: a member stays aside while the reason and the leader change
+    input_series:
+      - {series: 'pleiades_discoverer_member_aside{namespace="pleiades", pod="discoverer-0", member="ruler-1", role="ruler", work="notifications", reason="error"}', values: 1x2 stale}
+      - {series: 'pleiades_discoverer_member_aside{namespace="pleiades", pod="discoverer-1", member="ruler-1", role="ruler", work="notifications", reason="timeout"}', values: _x4 1x4 stale}
+      - {series: 'pleiades_discoverer_member_aside{namespace="pleiades", pod="discoverer-0", member="ingester-0", role="ingester", work="pushes", reason="slow"}', values: 1x2 stale}
+    alert_rule_test:
+      - {alertname: PleiadesMemberAside, eval_time: 4m}
+      - alertname: PleiadesMemberAside
+        eval_time: 5m
+        exp_alerts:
+          - exp_labels: {member: ruler-1, work: notifications, namespace: pleiades, severity: warning}
+            exp_annotations:
+              summary: "ruler-1 of Pleiades times out at notifications, while other members succeed"
+              description: "The Cluster page says who does its work. Check the network, the disk and the CPU of the machine of ruler-1."
+              runbook_url: /runbooks/pleiadesmemberaside
+      - {alertname: PleiadesMemberAside, eval_time: 11m}
   - name: kube-state-metrics also knows pods that were never members
     input_series:
       - {series: 'up{job="pleiades", namespace="pleiades", pod="ingester-0"}', values: 1x15}
@@ -92,7 +108,7 @@ tests:
         exp_alerts:
           - exp_labels: {member: ingester-2, namespace: pleiades, severity: critical}
             exp_annotations:
-              summary: "ingester-2 of Pleiades sends no heartbeats, and did not leave the cluster"
+              summary: "ingester-2 of Pleiades has no lease, and did not leave the cluster"
               description: "43690 shards have too few copies, so do not stop another ingester. Bring ingester-2 back. After a drain, its volume may be bound to the drained node."
               runbook_url: /runbooks/pleiadesingestermissing
       - alertname: PleiadesIngesterMissing
@@ -100,7 +116,7 @@ tests:
         exp_alerts:
           - exp_labels: {member: ingester-2, namespace: pleiades, severity: critical}
             exp_annotations:
-              summary: "ingester-2 of Pleiades sends no heartbeats, and did not leave the cluster"
+              summary: "ingester-2 of Pleiades has no lease, and did not leave the cluster"
               description: "43690 shards have too few copies, so do not stop another ingester. Expand its volume, which is full."
               runbook_url: /runbooks/pleiadesingestermissing
       - alertname: PleiadesIngesterMissing
@@ -108,7 +124,7 @@ tests:
         exp_alerts:
           - exp_labels: {member: ingester-2, namespace: pleiades, severity: critical}
             exp_annotations:
-              summary: "ingester-2 of Pleiades sends no heartbeats, and did not leave the cluster"
+              summary: "ingester-2 of Pleiades has no lease, and did not leave the cluster"
               description: "Other ingesters have taken over its shards. Bring ingester-2 back. After a drain, its volume may be bound to the drained node."
               runbook_url: /runbooks/pleiadesingestermissing
       - {alertname: PleiadesIngesterMissing, eval_time: 21m}
@@ -129,17 +145,17 @@ tests:
         exp_alerts:
           - exp_labels: {namespace: pleiades, severity: critical}
             exp_annotations:
-              summary: "An ingester of Pleiades sends no heartbeats, and did not leave the cluster"
+              summary: "An ingester of Pleiades has no lease, and did not leave the cluster"
               description: "Some shards may have too few copies, so do not stop another ingester. Bring the ingester back. After a drain, its volume may be bound to the drained node."
               runbook_url: /runbooks/pleiadesingestermissing
           - exp_labels: {member: ingester-0, namespace: staging, severity: critical}
             exp_annotations:
-              summary: "ingester-0 of Pleiades sends no heartbeats, and did not leave the cluster"
+              summary: "ingester-0 of Pleiades has no lease, and did not leave the cluster"
               description: "At least as many ingesters are missing as each sample has copies, so that queries may be incomplete. Bring ingester-0 back. After a drain, its volume may be bound to the drained node."
               runbook_url: /runbooks/pleiadesingestermissing
           - exp_labels: {member: ingester-1, namespace: staging, severity: critical}
             exp_annotations:
-              summary: "ingester-1 of Pleiades sends no heartbeats, and did not leave the cluster"
+              summary: "ingester-1 of Pleiades has no lease, and did not leave the cluster"
               description: "At least as many ingesters are missing as each sample has copies, so that queries may be incomplete. Bring ingester-1 back. After a drain, its volume may be bound to the drained node."
               runbook_url: /runbooks/pleiadesingestermissing
   - name: PleiadesNoLeader

@@ -55,7 +55,7 @@ groups:
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "{{ or $labels.member \"An ingester\" }} of Pleiades sends no heartbeats, and did not leave the cluster"
+          summary: "{{ or $labels.member \"An ingester\" }} of Pleiades has no lease, and did not leave the cluster"
           description: >-
             {{ if printf "pleiades_discoverer_missing_ingesters{namespace=%q} >= pleiades_discoverer_replication_factor" $labels.namespace | query -}}
             At least as many ingesters are missing as each sample has copies, so that queries may be incomplete.
@@ -65,8 +65,24 @@ groups:
             {{ else }}Other ingesters have taken over its shards.
             {{ end }}{{ end -}}
             {{ if printf "pleiades_ingester_disk_full{namespace=%q, pod=%q} == 1" $labels.namespace $labels.member | query }}Expand its volume, which is full.
+            {{- else if printf "pleiades_discoverer_member_aside{namespace=%q, member=%q}" $labels.namespace $labels.member | query }}It runs, but is set aside: check the disk and the network of its machine.
             {{- else }}Bring {{ or $labels.member "the ingester" }} back. After a drain, its volume may be bound to the drained node.{{ end }}
           runbook_url: "{{ $externalURL }}/runbooks/pleiadesingestermissing"
+      # The range bridges an election, and the probes after which a member returns for a moment.
+      - alert: PleiadesMemberAside
+        expr: |
+          topk by (namespace, member, work) (1,
+            sum by (namespace, member, work, reason) (count_over_time(pleiades_discoverer_member_aside[2m]))
+          )
+        for: 5m
+        labels: {severity: warning, reason: ""}
+        annotations:
+          summary: >-
+            {{ $labels.member }} of Pleiades
+            {{ if eq $labels.reason "slow" }}is slow{{ else if eq $labels.reason "timeout" }}times out{{ else }}fails{{ end }}
+            at {{ $labels.work }}, while other members succeed
+          description: "The Cluster page says who does its work. Check the network, the disk and the CPU of the machine of {{ $labels.member }}."
+          runbook_url: "{{ $externalURL }}/runbooks/pleiadesmemberaside"
       # Discoverers that are down have only `up`.
       - alert: PleiadesNoLeader
         expr: |

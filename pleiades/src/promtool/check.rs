@@ -20,6 +20,8 @@ pub(crate) enum Command {
     Healthy(server::Server),
     /// Fail unless a server answers /-/ready with 200.
     Ready(server::Server),
+    /// Ask a querier for the members, and fail with the names of unhealthy ingesters and of members that are set aside.
+    Members(server::Server),
     /// Read rule files as a server would.
     Rules(rules::RuleFiles),
     /// Read files for --web.config.file as a server would, with their certificates.
@@ -96,6 +98,7 @@ pub(crate) async fn run(command: Command) -> ExitCode {
         Command::Rules(args) => ExitCode::from(args.check().await),
         Command::Healthy(server) => status(server.ask("/-/healthy").await),
         Command::Ready(server) => status(server.ask("/-/ready").await),
+        Command::Members(server) => status(server.members().await),
         Command::WebConfig { files } => web_config_files(&files),
         Command::Teams(args) => own_files::teams(&args),
         Command::Retention(args) => own_files::retention(&args),

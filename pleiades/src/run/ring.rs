@@ -161,8 +161,15 @@ fn as_table(state: &v1::ClusterState, rows: &[MemberRow<'_>], n_short: usize) ->
         0 => String::new(),
         n => format!("\n{n} of {N_SHARDS} shards have too few copies"),
     };
+    let aside = rows.iter().flat_map(|row| {
+        row.load
+            .aside
+            .iter()
+            .map(|aside| format!("\n{} {}", row.member.id, aside.message))
+    });
+    let aside = String::from_iter(aside);
     format!(
-        "epoch {}, replication factor {}, leader {}{copies}\n\n{}",
+        "epoch {}, replication factor {}, leader {}{copies}{aside}\n\n{}",
         state.epoch,
         state.replication_factor,
         or(&state.leader, "none"),

@@ -1,11 +1,12 @@
 //! The shipped alerts about Pleiades select what real members expose. The tests of these rules invent their series, and cannot tell.
-use std::{collections::BTreeSet, fs};
+use std::{collections::BTreeSet, fs, time::Duration};
 
 use harness::{Cluster, equal, until, write_request};
 use http::Method;
 use model::{Labels, Matcher};
+use tokio::time::sleep;
 
-use crate::support::{Pages, now, start_cluster};
+use crate::support::{Pages, now, pleiades, start_cluster};
 
 /// The labels that a scrape adds.
 const TARGET_LABELS: [&str; 4] = ["job", "instance", "namespace", "pod"];
@@ -40,7 +41,7 @@ fn shipped_selectors() -> BTreeSet<String> {
         if rest[end..].starts_with('{') {
             end = rest.find('}').unwrap() + 1;
         }
-        rest[..end].replace("%q", "''")
+        rest[..end].replace("=%q", "!=''")
     };
     starts.map(selector).collect()
 }
@@ -80,6 +81,16 @@ async fn until_matched(cluster: &Cluster, mut unmatched: Vec<String>) {
     .await;
 }
 
+/// Lets the member `id` run just enough to keep sending heartbeats. Never returns.
+async fn starve(cluster: &Cluster, id: &str) {
+    loop {
+        cluster.local(&["pause", id]).await.unwrap();
+        sleep(Duration::from_secs(3)).await;
+        cluster.local(&["resume", id]).await.unwrap();
+        sleep(Duration::from_millis(500)).await;
+    }
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn the_selectors_of_the_shipped_alerts_match_series_of_real_members() {
     let dir = tempfile::tempdir().unwrap();
@@ -112,6 +123,8 @@ async fn the_selectors_of_the_shipped_alerts_match_series_of_real_members() {
 
     let mut selectors = shipped_selectors();
     selectors.retain(|selector| !NOT_PROVOKED.iter().any(|name| selector.starts_with(name)));
+    let of_sickness =
+        Vec::from_iter(selectors.extract_if(.., |selector| selector.contains("member_aside")));
     let (of_outage, others): (Vec<_>, Vec<_>) = selectors
         .into_iter()
         .partition(|selector| selector.contains("member_missing") || selector.contains("outcome="));
@@ -121,6 +134,25 @@ async fn the_selectors_of_the_shipped_alerts_match_series_of_real_members() {
     );
 
     until_matched(&cluster, others).await;
+    let named = async {
+        until_matched(&cluster, of_sickness).await;
+        until("`check members` names the ingester", async || {
+            let checked = pleiades(&["check", "members", "--url", cluster.api().url()]).await;
+            let text = String::from_utf8_lossy(&checked.stderr);
+            anyhow::ensure!(
+                !checked.status.success()
+                    && text.contains("ingester-1")
+                    && text.contains("other ingesters store"),
+                "{text}"
+            );
+            Ok(())
+        })
+        .await;
+    };
+    tokio::select! {
+        () = named => {}
+        () = starve(&cluster, "ingester-1") => {}
+    }
     for id in ["ingester-1", "ingester-2"] {
         cluster.local(&["kill", id]).await.unwrap();
     }

@@ -27,6 +27,8 @@ export interface Member {
   aloneShards: number;
   /** Those of which it lacks samples, which it imports. */
   lackingShards: number;
+  /** The work at which it fails or is far slower while other members succeed. */
+  aside?: { work: string; reason: string; message: string }[];
   /** What an active member reports with its heartbeats. */
   version?: string;
   shadow?: boolean;

@@ -71,10 +71,11 @@ export const essentials = {
   async "a cluster gets advice for a cluster"({ page, open, sees, cluster }) {
     const { data } = await (await fetch(`${cluster.url}/api/v1/status/cluster`)).json();
     const [ingester, ruler] = ["ingester-0", "ruler-0"].map((name) => data.members.find(({ id }) => id === name));
-    const members = [{ ...ingester, lackingShards: 0 }, { ...ruler, shadow: true }];
+    const members = [{ ...ingester, lackingShards: 0 }, { ...ruler, shadow: true, aside: [{ work: "notifications", reason: "timeout", message: "ruler-0 cannot reach <Alertmanager>" }] }];
     await page.route("**/status/cluster", (route) => route.fulfill({ json: { status: "success", data: { ...data, replicationFactor: 1, members } } }));
     await open("/cluster");
     await sees("start ruler-0 without --shadow");
+    await sees("ruler-0 cannot reach <Alertmanager>");
     await sees("For two, add an ingester and run pleiades scale --replication-factor 2.");
     members.push({ ...members[0], id: "ingester-1" });
     await page.reload();

@@ -4,8 +4,8 @@
 {{- define "pleiades.test.members" }}
 metadata:
   annotations:
-    # A missing member explains a failed query, so this test runs first.
-    helm.sh/hook-weight: "-1"
+    # Helm stops at the first failure, and only the other test names a member.
+    helm.sh/hook-weight: "1"
 spec:
   serviceAccountName: {{ .Fullname }}-test
   restartPolicy: Never

@@ -11,20 +11,23 @@ spec:
   containers:
     - name: query
       # A result shows that discoverers have assigned a target, that ingesters have scraped it, and that queriers reach them.
-      # If the teams file accepts no token of this pod, nothing says that it may read.
+      # If the teams file accepts no token of this pod, nothing says that it may read. No team may list the members.
       command:
         - sh
         - -c
         - |
-          for attempt in $(seq 24); do
+          for attempt in $(seq 48); do
             {{- if and (include "pleiades.teams.isEnforced" .) (not (include "pleiades.teams.acceptsTokens" .)) }}
             pleiades check ready {{ $flags }}--url={{ .QuerierUrl }} && exit 0
             {{- else }}
+            {{- if not (include "pleiades.teams.isEnforced" .) }}
+            pleiades check members {{ $flags }}--url={{ .QuerierUrl }} &&
+            {{- end }}
             pleiades query instant {{ $flags }}{{ .QuerierUrl }} 'count(up == 1)' | grep '=>' && exit 0
             {{- end }}
             sleep 5
           done
-          echo "no target is up, or the queriers do not answer"
+          echo "a member has the problem above, no target is up, or the queriers do not answer"
           exit 1
       resources:
         requests: {cpu: 10m, memory: 32Mi}

@@ -1,10 +1,11 @@
-//! `pleiades check healthy` and `pleiades check ready`.
+//! `pleiades check healthy`, `ready` and `members`.
 //!
 //! Source: `CheckServerStatus` in Prometheus, `cmd/promtool/main.go`.
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{Context as _, bail};
 use http::StatusCode;
+use querier::answers::{Cluster, Member};
 
 use crate::client::{ClientArgs, with_scheme};
 
@@ -21,7 +22,42 @@ pub(crate) struct Server {
     client: ClientArgs,
 }
 
+/// Returns what is wrong with `member`. Only an ingester counts when it is unhealthy, since a replaced querier stays listed for a while.
+fn problems(member: &Member) -> Vec<String> {
+    if member.aside.is_empty() && member.role == "ingester" && member.state == "unhealthy" {
+        return vec![format!(
+            "{} has been unhealthy since {}",
+            member.id, member.since
+        )];
+    }
+    member
+        .aside
+        .iter()
+        .map(|aside| aside.message.clone())
+        .collect()
+}
+
 impl Server {
+    /// Fails with a line for each problem of a member.
+    pub(super) async fn members(&self) -> anyhow::Result<String> {
+        #[derive(serde::Deserialize)]
+        struct Answer {
+            data: Cluster,
+        }
+        let body = self
+            .ask("/api/v1/status/cluster")
+            .await
+            .context("cannot list the members, which needs a querier and a leading discoverer")?;
+        let Answer { data } =
+            serde_json::from_str(&body).context("--url does not lead to a querier of Pleiades")?;
+
+        let problems = Vec::from_iter(data.members.iter().flat_map(problems));
+        if !problems.is_empty() {
+            bail!("{}", problems.join("\n       "));
+        }
+        Ok("No ingester is unhealthy, and no member is set aside.".to_owned())
+    }
+
     /// Returns the body of the response at `path`. Fails unless the status is 200.
     pub(super) async fn ask(&self, path: &str) -> anyhow::Result<String> {
         let (client, request) = self.client.open(&self.url, path, TIMEOUT)?;

@@ -27,6 +27,9 @@ export function Cluster() {
     <>
       <Sentence state={state} archive={archive} />
       <div class="evidence">
+        {state.members.flatMap(({ aside }) => aside ?? []).map(({ message }) => (
+          <Note key={message} level="soon" title="Set aside">{message}.</Note>
+        ))}
         <Ingesters members={of("ingester")} copies={state.replicationFactor} figures={figures} hasUsage={hasUsage} />
         <Archive data={archive} />
         <RemoteWrite />
