@@ -42,6 +42,7 @@ HANDOVERS = "crates/coverage/src/handover.rs"
 WRITE = "ingester/src/serve/write.rs"
 MEMBERSHIP = "discoverer/src/state/membership.rs"
 INBOX = "ingester/src/replication/ship/inbox.rs"
+LEASE_ASIDE = "discoverer/src/lease/aside.rs"
 SCRAPE_LOOP = "ingester/src/scrape/target.rs"
 
 # For each mutation, the scenario that finds it and the changes to the code.
@@ -162,8 +163,10 @@ OF_PROTOCOL = {
         ),
     ),
     "keep-the-future": ("clock-catches-up", never(TRACKER, "now + MAX_STALL < self.last_tick.max(self.own.watermark)")),
+    "keep-outliers": ("very-slow-syncs", instead(LEASE_ASIDE, "self.choose_withheld(state, now)", "Vec::new()")),
+    "no-cap": ("two-slow-disks", skip(LEASE_ASIDE, "blamed.truncate(room)")),
     "deaf-leader": (
-        "unreachable-leader",
+        "closed-firewall",
         instead("discoverer/src/lease/table.rs", "self.silence().min(MAX_SILENCE)", "self.silence()"),
         instead("discoverer/src/leader.rs", "self.leases.is_unreachable()", "false"),
     ),
@@ -227,10 +230,19 @@ OF_SENDING = {
     "4-no-count": ("sending", skip(f"{DELIVER}/endpoint.rs", "count(&self.metrics.failed, failed)")),
     "5-no-ends": ("sending", instead(f"{DECIDE}/scraped.rs", "next.at <= header.at", "true")),
 }
+OF_MACHINES = {
+    "serve-stalled": ("blocking-disk", instead("discoverer/src/raft/leadership.rs", "!is_single(&metrics)", "false")),
+    "no-pre-vote": ("closed-firewall", instead("discoverer/src/raft/election.rs", "self.wins_pre_vote().await", "true")),
+    "local-contact": ("closed-firewall", instead("discoverer/src/service.rs", "self.group.is_voter(id)", "true")),
+    "never-aside": ("no-alertmanager", instead("crates/outlier/src/lib.rs", "self.strikes.count_ones() >= MAX_STRIKES", "false")),
+    "aside-for-all": ("receiver-down", instead("crates/outlier/src/lib.rs", "Finding::Common", "Finding::Worse(Reason::Error)", "return {};")),
+    "no-readmission": ("slow-disk-and-crash", instead(LEASE_ASIDE, "others.iter().filter(is_down).count()", "0")),
+    "first-failure": ("no-targets", instead("ingester/src/scrape/doubt.rs", "self.second_opinion(true).await", "Opinion::default()")),
+}
 OF_EXEMPLARS = {
     "exemplars-stay": ("shrinking", instead("ingester/src/replication/exemplars.rs", "page.last()", "None")),
 }
-MUTATIONS = OF_PROTOCOL | OF_RULER | OF_ARCHIVE | OF_DISK | OF_NETWORK | OF_SENDING | OF_EXEMPLARS
+MUTATIONS = OF_PROTOCOL | OF_RULER | OF_ARCHIVE | OF_DISK | OF_NETWORK | OF_SENDING | OF_MACHINES | OF_EXEMPLARS
 
 
 def mutated_sources():

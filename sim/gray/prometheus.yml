@@ -9,7 +9,7 @@ alerting:
 remote_write:
   - url: http://exporter:9102/write
     write_relabel_configs:
-      - {source_labels: [__name__], regex: one, action: keep}
+      - {source_labels: [__name__], regex: "one|up", action: keep}
 scrape_configs:
   # The interval has room for a second scrape.
   - job_name: roomy

@@ -70,6 +70,11 @@ impl Target {
         ["2", "6"].contains(&&*self.job)
     }
 
+    /// Returns true if a scrape needs no new connection, and so cannot tell a lost path from a slow target.
+    pub(crate) fn keeps_connections(&self) -> bool {
+        self.zone() != Some(0)
+    }
+
     /// Returns the number of the zone that `prometheus.yml` names, if any.
     pub(crate) fn zone(&self) -> Option<usize> {
         let port: u16 = self.instance.rsplit_once(':')?.1.parse().ok()?;
@@ -187,6 +192,7 @@ impl Exporter {
 
     /// Returns the current page, sometimes after a while.
     async fn respond(&self, target: Target, by: Host) -> Response<Full<Bytes>> {
+        let keeps_connection = target.keeps_connections();
         let delays = self.delays(&target, by);
         let [before, after] = delays.unwrap_or_default().map(Duration::from_millis);
         let at = self.started.elapsed();
@@ -199,7 +205,14 @@ impl Exporter {
             is_slow: delays.is_some(),
         });
         sleep(before + after).await;
-        response("text/plain; version=0.0.4", page(clock))
+        let mut response = response("text/plain; version=0.0.4", page(clock));
+        if !keeps_connection {
+            response.headers_mut().insert(
+                header::CONNECTION,
+                header::HeaderValue::from_static("close"),
+            );
+        }
+        response
     }
 
     /// Returns the milliseconds before and after the page is made, if the scrape is slow.

@@ -165,7 +165,10 @@ impl Sickness {
     fn afflict(&self, cluster: &mut Cluster, host: Host, elapsed: Duration) {
         let mut times = DiskTimes::default();
         match self.fault.illness {
-            Illness::HangingDisk => [times.write, times.sync] = [SICK_FOR - elapsed; 2],
+            Illness::BlockingDisk if matches!(host, Host::Ingester(_)) => cluster.pause(host),
+            Illness::HangingDisk | Illness::BlockingDisk => {
+                [times.write, times.sync] = [SICK_FOR - elapsed; 2]
+            }
             Illness::SlowSyncs(time) => times.sync = time,
             Illness::SlowReads(time) => times.read = time,
             Illness::Pauses(stopped, running)

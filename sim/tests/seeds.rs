@@ -9,7 +9,7 @@
 use std::{collections::BTreeMap, env, process::Command, thread};
 
 use parking_lot::Mutex;
-use sim::{KNOWN_FAULTS, SCENARIOS, SENDING_SCENARIOS};
+use sim::{GRAY_FAULTS, KNOWN_FAULTS, SCENARIOS, SENDING_SCENARIOS};
 
 /// Each scenario runs once for this number of seeds.
 const SEEDS_PER_SCENARIO: u64 = 100;
@@ -279,6 +279,21 @@ fn remote_write_keeps_its_promise_in_the_scenarios() {
             .map(move |one| format!("{seed} {}", one.name))
     });
     let (failures, _) = simulate_all(runs);
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+#[test]
+fn one_half_working_machine_disturbs_nobody() {
+    let plan = Plan::from_env();
+    // Each fault gets another seed, so that some hit the leader, and some wait until the machine has its work back.
+    let named = plan
+        .seeds(u64::MAX)
+        .zip(GRAY_FAULTS)
+        .map(|(seed, fault)| format!("{seed} {}", fault.name));
+    let random = plan
+        .seeds(plan.n_seeds / 4)
+        .map(|seed| format!("{seed} gray"));
+    let (failures, _) = simulate_all(named.chain(random));
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 

@@ -5,11 +5,14 @@ use super::{Evidence, Verdict, scrapes::TargetHistory};
 use crate::{
     exporter::Scrape,
     faults::{Fault, Kind},
+    network::Scope,
     user::START,
 };
 
 /// The longest time from a slot to its takeover, in milliseconds: a slow scrape, the silence, the clocks and a reserve.
 const MAX_DELAY: i64 = 3_400;
+/// The earliest time after its slot at which a scrape times out, by the clock of another ingester.
+const MIN_TIMEOUT: i64 = 4_000;
 
 /// Checks that each slot before the first fault has one request, from the zone of its target.
 pub(super) fn check_quiet_slots(evidence: &Evidence<'_>, targets: &[TargetHistory<'_>]) -> Verdict {
@@ -63,9 +66,16 @@ fn takeover_errors(history: &TargetHistory<'_>, fault: Fault) -> Vec<String> {
             "{name} had more than one extra request after a crash"
         ));
     }
-    if fault.kind == Kind::SlowTargets && n_extra > 0 {
+    let overlaps = |requests: &&Vec<&Scrape>| match requests[..] {
+        [first, second, ..] => {
+            second.at < Duration::from_millis(first.clock) && history.delay(second) < MIN_TIMEOUT
+        }
+        _ => false,
+    };
+    let n_overlapping = slots.iter().filter(overlaps).count();
+    if fault.kind == Kind::SlowTargets && n_overlapping > 0 {
         errors.push(format!(
-            "{name} had {n_extra} extra requests because it was slow"
+            "{name} had {n_overlapping} second requests before the first had timed out"
         ));
     }
     // The delay of the first request of each slot by an ingester that the fault spares.
@@ -77,7 +87,10 @@ fn takeover_errors(history: &TargetHistory<'_>, fault: Fault) -> Vec<String> {
         .iter()
         .filter(|delay| **delay > Some(MAX_DELAY))
         .count();
-    if n_late > 0 {
+    // The first request into a dead connection must time out before another ingester tries.
+    let has_dead_connection =
+        fault.kind == Kind::Partition(Scope::Targets) && history.target.keeps_connections();
+    if n_late > usize::from(has_dead_connection) {
         errors.push(format!("{name} was taken over too late: {delays:?}"));
     }
     errors

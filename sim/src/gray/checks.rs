@@ -181,17 +181,20 @@ impl Evidence<'_> {
     fn sending(&self) -> Verdict {
         let mut verdict = Verdict::new("sent samples", 100);
         let Range { start, end } = self.sickness.time;
-        for (series, samples) in self.series("one") {
+        // At first, the sick machine may send its own failures, but it must not lose its backlog.
+        let early = self.series("up").map(|series| (series, start));
+        let late = self.series("one").map(|series| (series, start + GRACE));
+        for ((series, samples), first) in early.chain(late) {
             for (at, _) in samples
                 .iter()
-                .filter(|(at, _)| (start..end - MAX_SENDING_DELAY).contains(at))
+                .filter(|(at, _)| (first..end - MAX_SENDING_DELAY).contains(at))
             {
                 let deadline = (at + MAX_SENDING_DELAY).max(start + SENDING_GRACE);
                 // If two replicas have scraped a slot, the receiver may have the other row.
                 let slot = match &*series[1] {
-                    "roomy" => 9_500,
-                    "tight" => 4_500,
-                    _ => 2_700,
+                    "roomy" | "hanging" => 9_500,
+                    "short" => 2_700,
+                    _ => 4_500,
                 };
                 let arrival = self.record.receiver.arrival(series, at - slot..at + slot);
                 let is_late = arrival.is_none_or(|arrival| arrival > deadline);

@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use fastrand::Rng;
 
-use self::Illness::{Forbidden, HangingDisk, Network, Pauses, SlowReads, SlowSyncs};
+use self::Illness::{BlockingDisk, Forbidden, HangingDisk, Network, Pauses, SlowReads, SlowSyncs};
 use super::world::{ALERTMANAGER, RECEIVER, TARGETS};
 use crate::network::{
     Effect::{self, Delayed, Dropped, Flapping, LargeDropped, Lossy, Refused},
@@ -18,6 +18,8 @@ pub(super) enum Illness {
     Forbidden(u16),
     /// Writes and syncs do not return.
     HangingDisk,
+    /// The same, and all threads of the ingester wait for the disk.
+    BlockingDisk,
     SlowSyncs(Duration),
     SlowReads(Duration),
     /// The processes stop for the first time, and run for the second, in turn.
@@ -65,6 +67,7 @@ const fn fault(name: &'static str, illness: Illness) -> GrayFault {
 #[rustfmt::skip]
 pub const GRAY_FAULTS: &[GrayFault] = &[
     fault("hanging-disk", HangingDisk),
+    fault("blocking-disk", BlockingDisk),
     fault("slow-syncs", SlowSyncs(millis(500))),
     fault("very-slow-syncs", SlowSyncs(millis(4000))).named_for("pushes"),
     fault("slow-reads", SlowReads(millis(500))),
