@@ -171,6 +171,16 @@ impl Targets {
         self.set.read().assigned.values().cloned().collect()
     }
 
+    /// Returns the assigned targets, and those that are scraped for one more interval.
+    pub(crate) fn all_scraped(&self) -> Vec<Arc<TargetState>> {
+        let set = self.set.read();
+        set.assigned
+            .values()
+            .chain(set.moved.values())
+            .cloned()
+            .collect()
+    }
+
     /// Returns the time up to which the rows of all slots are stored, at most `now`.
     pub(crate) fn watermark(&self, now: Timestamp) -> Timestamp {
         let set = self.set.read();
@@ -189,6 +199,7 @@ impl Targets {
         let scraping = self.keys_where(|slots| slots.is_scraping(now));
         let is_busy = |key: &&GroupKey| {
             self.get(**key)
+                .or_else(|| self.moved(**key))
                 .is_some_and(|state| state.slots().is_target_busy())
         };
         v1::ScrapeProgress {

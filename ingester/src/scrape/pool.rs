@@ -188,7 +188,7 @@ impl Pool {
         let now = self.scraping.node.now();
         if let Some((scrape_loop, expiry)) = self.moved.get_mut(&key)
             && let Some(state) = self.scraping.targets.moved(key)
-            && state.slots().is_scraping(now)
+            && state.slots().has_begun(now)
         {
             if scrape_loop.plan.borrow().removed_at.is_none() {
                 (scrape_loop.plan).send_modify(|plan| plan.removed_at = Some(now));

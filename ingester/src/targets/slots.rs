@@ -51,6 +51,11 @@ impl Slots {
         self.is_due(now) && !self.is_waiting && !self.request.as_ref().is_some_and(is_cut_off)
     }
 
+    /// Returns true if this ingester scrapes at `now`, or holds back the failure of its scrape.
+    pub(crate) fn has_begun(&self, now: Timestamp) -> bool {
+        self.is_scraping(now) || self.tried.is_some_and(|(slot, _)| self.next == Some(slot))
+    }
+
     /// Returns what this ingester has found at `slot`.
     pub(crate) fn opinion(&self, slot: Timestamp) -> Opinion {
         match self.tried {

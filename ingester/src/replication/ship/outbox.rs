@@ -131,7 +131,7 @@ impl PeerSet {
     fn current(&mut self, shipping: &Shipping) -> &BTreeSet<NodeId> {
         let (replicas, targets_version) = (shipping.node.replicas(), shipping.targets.version());
         if !Arc::ptr_eq(&self.replicas, &replicas) || self.targets_version != targets_version {
-            let targets = shipping.targets.all();
+            let targets = shipping.targets.all_scraped();
             let nodes = targets
                 .iter()
                 .flat_map(|state| state.peers(&replicas, shipping.node.id()));
