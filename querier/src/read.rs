@@ -64,13 +64,12 @@ pub(crate) struct Request<'a> {
     pub(crate) deadline: Instant,
 }
 
-/// Who reads, which decides for whom the read waits.
+/// Who reads, which decides for whom the read waits. No read waits for an ingester that is known to hang.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Purpose {
     /// Goes on without a slow ingester if the others have all data.
     Query,
-    /// Waits for slow ingesters, since only a scraper may have the newest rows. Does not wait for unreachable ones, which each rule of a
-    /// group would do again.
+    /// Waits for slow ingesters, since only a scraper may have the newest rows.
     Rule,
     /// Waits for all ingesters, since coverage says nothing about targets, metadata and exemplars.
     State,

@@ -11,13 +11,7 @@ use runtime::Channels;
 use tokio::sync::watch;
 use tonic::{Request, Response, Status};
 
-use crate::{
-    notify::Notifier,
-    peers::Peers,
-    placement::owns,
-    queriers::{self, Queriers},
-    states::States,
-};
+use crate::{notify::Notifier, peers::Peers, placement::owns, queriers::Queriers, states::States};
 
 /// The checkups of a ruler. Clones share them.
 #[derive(Clone)]
@@ -70,7 +64,7 @@ impl Fitness {
 
     async fn trials(&self, work: Work) -> Vec<Trial> {
         match work {
-            Work::Rules => vec![aside::trial(queriers::PROBE_LIMIT, self.queriers.probe()).await],
+            Work::Rules => vec![self.queriers.trial().await],
             Work::Notifications => self.notifier.probe().await,
             _ => Vec::new(),
         }
@@ -84,7 +78,7 @@ impl Fitness {
                 (Work::Notifications, Reason::Slow) => "reaches Alertmanager slowly",
                 (Work::Notifications, _) => "cannot reach Alertmanager",
                 (_, Reason::Slow) => "gets its data slowly",
-                _ => "gets no complete data",
+                _ => "does not get its data in time",
             };
             Some(aside::report(
                 work,

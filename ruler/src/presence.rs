@@ -77,8 +77,13 @@ impl Reporter {
         self.start().await;
         self.readiness.set(true);
         let report = async {
+            let mut was_absent = false;
             loop {
                 self.pulse.beat(!self.peers.borrow().is_empty());
+                let is_absent = self.is_absent();
+                if std::mem::replace(&mut was_absent, is_absent) && !is_absent {
+                    self.queriers.checkup.record_interruption();
+                }
                 let current = self.current();
                 self.presence
                     .send_if_modified(|last| std::mem::replace(last, current) != current);
@@ -126,6 +131,12 @@ impl Reporter {
         while !has_called_all(&self.peers.borrow()) {
             sleep(PERIOD).await;
         }
+    }
+
+    /// Returns true if this ruler was just paused, or has lost all of several others.
+    fn is_absent(&self) -> bool {
+        let peers = self.peers.borrow();
+        !self.pulse.is_steady() || (peers.len() > 1 && peers.values().all(Option::is_none))
     }
 
     fn current(&self) -> v1::Presence {

@@ -29,8 +29,7 @@ use runtime::Components;
 use tokio::sync::watch;
 use tonic::{Code, Status};
 
-use self::comparison::Comparison;
-pub(crate) use self::comparison::PROBE_LIMIT;
+use self::comparison::{Comparison, PROBE_LIMIT};
 
 /// A query for recent samples that costs next to nothing.
 const PROBE_QUERY: &str = r#"ALERTS{alertname=""}"#;

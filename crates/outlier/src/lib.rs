@@ -13,7 +13,7 @@ use std::time::{Duration, Instant};
 /// Scheduling on a busy machine stays below it.
 pub const SLOW_MARGIN: Duration = Duration::from_millis(400);
 const SLOW_FACTOR: u32 = 3;
-/// A member is set aside if so many of its last eight findings are bad.
+/// A member is set aside if so many of its last 16 findings are bad. A timeout counts twice, since it takes the time of several trials.
 const MAX_STRIKES: u32 = 3;
 /// The bounds of the time from the last bad finding to the return.
 const MIN_PENALTY: Duration = Duration::from_secs(5);
@@ -85,7 +85,7 @@ impl Trial {
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Standing {
     /// A bit for each of the last findings that was bad. The lowest is the latest.
-    strikes: u8,
+    strikes: u16,
     /// Set while the member is aside.
     reason: Option<Reason>,
     /// The current time aside, or the last one.
@@ -128,6 +128,7 @@ impl Standing {
             Finding::Fine => self.strikes << 1,
             // Otherwise a server that fails at random for everybody would set one member after the other aside.
             Finding::Common => 0,
+            Finding::Worse(Reason::Timeout) => self.strikes << 2 | 0b11,
             Finding::Worse(_) => self.strikes << 1 | 1,
         };
         match finding {

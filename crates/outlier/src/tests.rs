@@ -1,6 +1,6 @@
 use super::*;
 
-/// Records a finding each second: `x` is bad, `.` is fine and `c` is common. Returns `A` for each second in which the member is aside.
+/// Records a finding each second: `x` is an error, `t` a timeout, `.` is fine and `c` is common. Returns `A` for each second in which the member is aside.
 fn course(findings: &str) -> String {
     #[allow(
         clippy::disallowed_methods,
@@ -11,6 +11,7 @@ fn course(findings: &str) -> String {
     let step = |(letter, second)| {
         let finding = match letter {
             'x' => Finding::Worse(Reason::Error),
+            't' => Finding::Worse(Reason::Timeout),
             'c' => Finding::Common,
             _ => Finding::Fine,
         };
@@ -43,7 +44,7 @@ fn only_a_difference_to_a_member_that_succeeds_counts() {
 
 #[test]
 fn rare_and_common_failures_set_nobody_aside() {
-    assert!(!course(&"x...".repeat(20)).contains('A'));
+    assert!(!course(&"x.......".repeat(20)).contains('A'));
     assert!(!course(&"xxc".repeat(20)).contains('A'));
 }
 
@@ -58,6 +59,7 @@ fn a_member_must_be_well_for_as_long_as_it_was_sick() {
 
 #[test]
 fn a_flapping_member_soon_stays_aside() {
+    assert_eq!(course("t........t"), ".........A");
     let flapping = course(&"xxxxxx......".repeat(10));
     assert!(!flapping[14..].contains('.'), "{flapping}");
 }

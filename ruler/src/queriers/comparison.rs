@@ -2,7 +2,7 @@
 use std::{collections::BTreeMap, time::Duration};
 
 use cluster::aside::{self, PROBE_INTERVAL, REST};
-use futures::future::join_all;
+use futures::{StreamExt as _, future::join_all, stream::FuturesUnordered};
 use outlier::{Standing, Trial};
 use parking_lot::Mutex;
 use proto::v1;
@@ -13,8 +13,10 @@ use tokio::{
 
 use super::{PROBE_QUERY, Queriers};
 
-/// How long the query of a probe may take. A querier waits 2 s for an ingester that hangs.
-pub(crate) const PROBE_LIMIT: Duration = Duration::from_secs(3);
+/// A probe has several queries in a row, as a group of rules has. A single one often gets through a lossy path in time.
+const N_QUERIES: usize = 3;
+/// How long they may take together.
+pub(super) const PROBE_LIMIT: Duration = Duration::from_secs(2);
 /// How many queriers with a clean record are compared with those that have none.
 const N_REFERENCES: usize = 3;
 
@@ -61,13 +63,7 @@ impl Queriers {
 
     /// Returns true if all queriers have a clean record afterwards.
     async fn probe_all(&self) -> bool {
-        let mut all = self.addresses();
-        all.retain(|address| {
-            self.cluster
-                .borrow()
-                .members_of(v1::Role::Querier)
-                .any(|member| member.grpc == *address)
-        });
+        let all = self.members();
         if all.len() < 2 {
             self.comparison.by_address.lock().clear();
             return true;
@@ -76,7 +72,12 @@ impl Queriers {
             .iter()
             .partition(|address| self.comparison.standing(address).is_clean());
         let probed = Vec::from_iter(clean.into_iter().take(N_REFERENCES).chain(doubtful));
-        let trials = join_all(probed.iter().map(|address| self.probe_one(address))).await;
+        let trials = join_all(
+            probed
+                .iter()
+                .map(|address| aside::trial(PROBE_LIMIT, self.has_data(address))),
+        )
+        .await;
 
         let best = trials.iter().copied().min().unwrap_or(Trial::Failed);
         let mut standings = self.comparison.by_address.lock();
@@ -90,17 +91,48 @@ impl Queriers {
         standings.values().all(Standing::is_clean)
     }
 
-    async fn probe_one(&self, address: &str) -> Trial {
+    /// Measures how well this ruler gets data: through all but one of its first queriers, so that a sick one does not count against it.
+    pub(crate) async fn trial(&self) -> Trial {
+        let addresses = self.members();
+        let probes = FuturesUnordered::from_iter(
+            addresses
+                .iter()
+                .take(N_REFERENCES)
+                .map(|address| self.has_data(address)),
+        );
+        let n_needed = probes.len().saturating_sub(1).max(1);
+        let successes = probes
+            .filter(|has_data| std::future::ready(*has_data))
+            .take(n_needed);
+        aside::trial(PROBE_LIMIT, async { successes.count().await == n_needed }).await
+    }
+
+    /// Returns the addresses of the queriers that are members, in the order in which they are asked.
+    fn members(&self) -> Vec<String> {
+        let mut all = self.addresses();
+        let cluster = self.cluster.borrow();
+        all.retain(|address| {
+            cluster
+                .members_of(v1::Role::Querier)
+                .any(|member| member.grpc == *address)
+        });
+        all
+    }
+
+    /// Asks as a dashboard does, which waits for no slow ingester. Such an ingester would make healthy queriers and rulers look slow.
+    async fn has_data(&self, address: &str) -> bool {
         let request = v1::InstantRequest {
             query: PROBE_QUERY.to_owned(),
             time_millis: self.components.clock.now().as_millis(),
-            complete: true,
             ..Default::default()
         };
-        aside::trial(PROBE_LIMIT, async {
-            self.call(address, request).await.is_ok()
-        })
-        .await
+        for _ in 0..N_QUERIES {
+            let answer = self.call(address, request.clone()).await;
+            if !answer.is_ok_and(|answer| answer.warnings.is_empty()) {
+                return false;
+            }
+        }
+        true
     }
 
     /// Returns the queriers that are set aside, for the leader.

@@ -1,5 +1,8 @@
 //! A member compares itself with a peer, and sets itself aside. That needs no leader, and no member can blame another one.
-use std::time::Duration;
+use std::{
+    sync::atomic::{AtomicBool, Ordering::Relaxed},
+    time::Duration,
+};
 
 use outlier::{Finding, Reason, Standing, Trial};
 use parking_lot::Mutex;
@@ -15,6 +18,8 @@ use super::{PROBE_INTERVAL, REST, ask};
 
 /// How many peers are asked in turn until one has a trial.
 const MAX_ASKED: usize = 3;
+/// How long a member relies on a peer that has succeeded, while a bad path keeps it from asking again.
+const TRUST: Duration = Duration::from_secs(30);
 
 /// Whether this member does one kind of work as well as its peers.
 pub struct Checkup {
@@ -22,14 +27,15 @@ pub struct Checkup {
     /// How long a probe of this work may take.
     limit: Duration,
     doubts: Notify,
+    was_interrupted: AtomicBool,
     state: Mutex<CheckupState>,
 }
 
 #[derive(Clone, Copy, Default)]
 struct CheckupState {
     standing: Standing,
-    /// Whether a peer has succeeded in the last comparison.
-    has_substitute: bool,
+    /// When a peer has last answered, if it has succeeded then.
+    substitute_at: Option<Instant>,
     /// Whether the last own probe has failed, and no peer has answered.
     is_cut_off: bool,
 }
@@ -45,6 +51,7 @@ impl Checkup {
             },
             limit,
             doubts: Notify::new(),
+            was_interrupted: AtomicBool::new(false),
             state: Mutex::default(),
         }
     }
@@ -54,10 +61,19 @@ impl Checkup {
         self.doubts.notify_one();
     }
 
+    /// Records that this member could not work for a while, which has just ended. No probe would show that, so it counts as the next one.
+    pub fn record_interruption(&self) {
+        self.was_interrupted.store(true, Relaxed);
+        self.doubt();
+    }
+
     /// Returns why this member leaves the work to others. It does so only while one of them succeeds.
     pub fn aside(&self) -> Option<Reason> {
         let state = self.state.lock();
-        state.standing.aside().filter(|_| state.has_substitute)
+        state
+            .standing
+            .aside()
+            .filter(|_| state.substitute_at.is_some())
     }
 
     /// Returns true if a peer may leave the work to this member.
@@ -90,7 +106,11 @@ impl Checkup {
             }
 
             let next = Instant::now() + PROBE_INTERVAL;
-            let own = probe().await;
+            let own = if self.was_interrupted.swap(false, Relaxed) {
+                vec![Trial::TimedOut(self.limit)]
+            } else {
+                probe().await
+            };
             let reference =
                 if before.standing.is_clean() && own.iter().all(|trial| trial.is_prompt()) {
                     Some(own.clone())
@@ -145,7 +165,12 @@ impl Checkup {
         if let Some(finding) = finding.or((!has_failed).then_some(Finding::Fine)) {
             state.standing.record(finding, Instant::now().into());
         }
-        state.has_substitute = finding.is_some_and(|finding| finding != Finding::Common);
+        state.substitute_at = match finding {
+            Some(Finding::Fine | Finding::Worse(_)) => Some(Instant::now()),
+            _ => state
+                .substitute_at
+                .filter(|at| reference.is_none() && at.elapsed() < TRUST),
+        };
         state.is_cut_off = has_failed && reference.is_none();
         *self.state.lock() = state;
 

@@ -19,7 +19,7 @@ use tokio::{
 use super::{PROBE_BYTES, PROBE_INTERVAL, ask, complaint, doubt_after, trial};
 use crate::Cluster;
 
-/// How long a probe may take. Three of them and a lease must fit into the time for which a push waits.
+/// How long a probe may take. Two of them and a lease must fit into the time for which a push waits.
 const PROBE_LIMIT: Duration = Duration::from_millis(1500);
 /// A real call that fails after this time spoils the probes of the same time that follows. Probes read nothing, and so miss slow reads.
 const HANG: Duration = Duration::from_secs(4);
