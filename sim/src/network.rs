@@ -281,8 +281,12 @@ impl State {
 
     /// Returns when a message of `n_bytes` arrives that is sent into `pipe` now.
     fn arrival(&mut self, pipe: PipeId, n_bytes: usize) -> Duration {
-        let ends = self.pipes.get(&pipe).map(|pipe| pipe.ends);
-        self.now + self.latency() + ends.map_or(Duration::ZERO, |ends| self.delay(ends, n_bytes))
+        let burst = self
+            .pipes
+            .get_mut(&pipe)
+            .map(|pipe| (pipe.ends, pipe.add_to_burst(n_bytes, self.now)));
+        let delay = burst.map_or(Duration::ZERO, |(ends, n_bytes)| self.delay(ends, n_bytes));
+        self.now + self.latency() + delay
     }
 
     fn latency(&mut self) -> Duration {

@@ -119,11 +119,17 @@ impl Users<'_> {
                 ];
                 (Labels::from_pairs(pairs), vec![(began, 1.0)])
             };
-            let problem = match self
-                .client(querier)
-                .push_all(&Vec::from_iter((0..N_PUSHED).map(series)))
-                .await
-            {
+            // A new series with a long label makes the push larger than a packet.
+            let large = Labels::from_pairs([
+                ("__name__", "large"),
+                ("instance", &format!("{began:01500}")),
+            ]);
+            let all = Vec::from_iter(
+                (0..N_PUSHED)
+                    .map(series)
+                    .chain([(large, vec![(began, 1.0)])]),
+            );
+            let problem = match self.client(querier).push_all(&all).await {
                 Ok((status, _)) if status.is_success() => None,
                 Ok((_, error)) | Err(error) => Some(error),
             };

@@ -28,6 +28,8 @@ pub(super) struct Pipe {
     sent: VecDeque<(Duration, Option<Bytes>)>,
     arrived: VecDeque<Bytes>,
     n_bytes: usize,
+    /// The time of the last write, and the bytes of all writes at that time.
+    burst: (Duration, usize),
     /// Whether the end of the stream has arrived.
     is_ended: bool,
     is_reset: bool,
@@ -46,6 +48,7 @@ impl Pipe {
             sent: VecDeque::new(),
             arrived: VecDeque::new(),
             n_bytes: 0,
+            burst: (Duration::ZERO, 0),
             is_ended: false,
             is_reset: false,
             has_reader: true,
@@ -66,6 +69,13 @@ impl Pipe {
             has_arrived = true;
         }
         self.reader.take_if(|_| has_arrived)
+    }
+
+    /// Counts a write of `n_bytes`. Returns the bytes of all writes at `now`, which share their packets.
+    pub(super) fn add_to_burst(&mut self, n_bytes: usize, now: Duration) -> usize {
+        let earlier = if self.burst.0 == now { self.burst.1 } else { 0 };
+        self.burst = (now, earlier + n_bytes);
+        self.burst.1
     }
 
     /// Makes all operations fail. Returns those who wait for one.
