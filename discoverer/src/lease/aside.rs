@@ -7,7 +7,7 @@ use model::{
 };
 use proto::v1::{self, AsideReason, Work};
 
-use super::{LeaseStatus, Leases};
+use super::{Lease, LeaseStatus, Leases};
 use crate::state::{Role, State};
 
 /// How many members of each role probe, however large the cluster is.
@@ -19,6 +19,11 @@ const N_REFERENCES: usize = 4;
 const DOUBT: Duration = Duration::from_secs(10);
 /// The time in which a new leader hears the complaints of all observers.
 const HEARING: Duration = HEARTBEAT.saturating_mul(3);
+
+/// The time after its return in which an ingester takes its shards over. For that, the other replicas must have confirmed leases.
+const HANDOVER: Duration = Duration::from_secs(15);
+/// How long an ingester that is aside is still named after its heartbeats have stopped, as they do during each slow sync.
+const STILL_NAMED: Duration = Duration::from_secs(60);
 
 /// What the leader has concluded from the last heartbeats.
 #[derive(Clone, Debug, Default)]
@@ -32,6 +37,10 @@ pub(super) struct Outliers {
     blamed: BTreeMap<NodeId, AsideReason>,
     /// Those of them whose leases are not renewed.
     withheld: Vec<NodeId>,
+    /// When each ingester was last seen without a lease.
+    away_at: BTreeMap<NodeId, Duration>,
+    /// When a heartbeat has last confirmed the coverage of each ingester.
+    confirmed_at: BTreeMap<NodeId, Duration>,
 }
 
 impl Leases {
@@ -44,6 +53,10 @@ impl Leases {
                 .or_default()
                 .insert(member, now);
         }
+    }
+
+    pub(crate) fn record_confirmation(&mut self, ingester: NodeId, now: Duration) {
+        self.outliers.confirmed_at.insert(ingester, now);
     }
 
     /// Returns the ingesters that `member` should probe.
@@ -79,11 +92,16 @@ impl Leases {
             });
             members.map(|(node, _)| *node).take(N_OBSERVERS).collect()
         });
-        let running = state
+        let away = state
+            .ingesters()
+            .filter(|(_, member)| member.away_since().is_some());
+        self.outliers
+            .away_at
+            .extend(away.map(|(node, _)| (node, now)));
+        // A silent member stays blamed, or else its next heartbeat would bring it back without a probe.
+        self.outliers.blamed = state
             .members
             .keys()
-            .filter(|node| self.is_heard(**node, now));
-        self.outliers.blamed = running
             .filter_map(|node| Some((*node, self.blame(state, *node)?)))
             .collect();
         self.outliers.withheld = self.choose_withheld(state, now);
@@ -128,8 +146,9 @@ impl Leases {
     fn choose_withheld(&self, state: &State, now: Duration) -> Vec<NodeId> {
         let map = state.map();
         let owners = map.members().iter().copied();
-        let (mut blamed, others): (Vec<_>, Vec<_>) =
-            owners.partition(|node| self.outliers.blamed.contains_key(node));
+        let (mut blamed, others): (Vec<_>, Vec<_>) = owners.partition(|node| {
+            self.outliers.blamed.contains_key(node) && !self.is_needed_for_handover(*node, now)
+        });
         let is_down = |node: &&NodeId| {
             self.status(**node, now) == LeaseStatus::Expired
                 || state
@@ -141,10 +160,31 @@ impl Leases {
         let n_copies = state.replication.map_or(1, ReplicationFactor::get);
         let n_dispensable = (n_copies - 1).min(map.members().len().saturating_sub(n_copies));
         let room = n_dispensable.saturating_sub(others.iter().filter(is_down).count());
-        // Whoever is aside already stays so.
-        blamed.sort_by_key(|node| self.by_node[node].expires);
+        // Silent ones have no lease anyway. Of the others, whoever is aside already stays so.
+        blamed.sort_by_key(|node| {
+            (
+                self.is_heard(*node, now),
+                self.by_node.get(node).map(|lease| lease.expires),
+            )
+        });
         blamed.truncate(room);
         blamed
+    }
+
+    /// Returns true if another ingester has returned, and might never cover its shards again if `node` lost its lease now.
+    fn is_needed_for_handover(&self, node: NodeId, now: Duration) -> bool {
+        let confirmed_at = self
+            .outliers
+            .confirmed_at
+            .get(&node)
+            .copied()
+            .unwrap_or_default();
+        let mut others = self
+            .outliers
+            .away_at
+            .iter()
+            .filter(|(other, _)| **other != node);
+        others.any(|(_, away_at)| *away_at < now && confirmed_at < *away_at + HANDOVER)
     }
 
     /// Chooses the ingesters with the most complaints and doubts, and some others to compare them with.
@@ -174,12 +214,11 @@ impl Leases {
     /// Returns the work at which `node` does worse than other members, by its own account and by theirs.
     pub(crate) fn aside(&self, state: &State, node: NodeId, now: Duration) -> Vec<v1::Aside> {
         // A member that has just died is blamed, too, until its lease ends.
-        let is_running = |heard_until: Duration| now + LEASE < heard_until + HEARING;
-        let Some(lease) = self
-            .by_node
-            .get(&node)
-            .filter(|lease| is_running(lease.heard_until))
-        else {
+        let is_running = |lease: &&Lease| {
+            let was_withheld = lease.expires < lease.heard_until;
+            now + LEASE < lease.heard_until + if was_withheld { STILL_NAMED } else { HEARING }
+        };
+        let Some(lease) = self.by_node.get(&node).filter(is_running) else {
             return Vec::new();
         };
         let by_others = self.outliers.blamed.get(&node).map(|reason| {
@@ -197,7 +236,7 @@ impl Leases {
                 }
                 _ => (
                     Work::Pushes,
-                    "pushes wait for it, since no further ingester can be spared",
+                    "pushes wait for it, since the cluster cannot do without it now",
                 ),
             };
             v1::Aside {

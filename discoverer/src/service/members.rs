@@ -66,8 +66,12 @@ impl Service {
             knows_teams: request.knows_teams,
             ..Load::default()
         };
-        self.leases
-            .with(|leases, now| leases.renew(node, now, load));
+        let state = self.group.current();
+        self.leases.with(|leases, now| {
+            leases.renew(node, now, load);
+            // The complaints about its previous process end here.
+            leases.judge_outliers(&state, now);
+        });
         Ok(v1::JoinResponse { node: node.0 })
     }
 
@@ -139,6 +143,10 @@ impl Service {
         let member = state.members.get(&node);
         let has_lease =
             !is_committing && !is_withheld && member.is_some_and(|m| m.away_since().is_none());
+        if has_lease && member.is_some_and(|member| member.role == Role::Ingester) {
+            self.leases
+                .with(|leases, now| leases.record_confirmation(node, now));
+        }
         let others = state.ingesters().map(|(other, _)| other);
         let others = others.filter(|other| *other != node);
         let team_series = (state.has_teams()).then(|| {

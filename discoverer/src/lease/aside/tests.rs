@@ -147,3 +147,21 @@ fn a_withheld_lease_runs_out_and_a_new_leader_does_not_return_it() {
     new.withhold(sick, false, HEARTBEAT, Load::default());
     assert!(member_state_commands(&state, &new, at, HEARTBEAT).is_empty());
 }
+
+#[test]
+fn a_sick_ingester_does_not_return_by_being_silent() {
+    let leases = judged(&cluster(3, 2), &[1, 2], &[7], &[7]);
+    assert!(leases.withholds(NodeId(7), false, NOW));
+}
+
+#[test]
+fn a_sick_ingester_keeps_its_lease_until_one_that_has_returned_has_its_shards() {
+    let (state, sick) = (cluster(3, 2), NodeId(7));
+    let mut leases = judged(&state, &[1, 2], &[7], &[]);
+    leases.outliers.away_at.insert(NodeId(8), NOW - HANDOVER);
+    for (confirmed_at, is_withheld) in [(NOW - HEARTBEAT, false), (NOW, true)] {
+        leases.record_confirmation(sick, confirmed_at);
+        leases.judge_outliers(&state, NOW);
+        assert_eq!(leases.withholds(sick, false, NOW), is_withheld);
+    }
+}
