@@ -27,6 +27,8 @@ pub struct Checkup {
     /// How long a probe of this work may take.
     limit: Duration,
     doubts: Notify,
+    /// Signals that probes have cleared this member, or have set it aside.
+    verdicts: Notify,
     was_interrupted: AtomicBool,
     state: Mutex<CheckupState>,
 }
@@ -51,6 +53,7 @@ impl Checkup {
             },
             limit,
             doubts: Notify::new(),
+            verdicts: Notify::new(),
             was_interrupted: AtomicBool::new(false),
             state: Mutex::default(),
         }
@@ -59,6 +62,13 @@ impl Checkup {
     /// Records that real work was slow or has failed.
     pub fn doubt(&self) {
         self.doubts.notify_one();
+    }
+
+    /// Raises a doubt, and returns true if the next probes set this member aside.
+    pub async fn finds_own_fault(&self) -> bool {
+        let verdict = self.verdicts.notified();
+        self.doubt();
+        timeout(REST + 3 * self.limit, verdict).await.is_ok() && self.aside().is_some()
     }
 
     /// Records that this member could not work for a while, which has just ended. No probe would show that, so it counts as the next one.
@@ -102,6 +112,7 @@ impl Checkup {
             let mut peers = peers();
             if peers.is_empty() {
                 *self.state.lock() = CheckupState::default();
+                self.verdicts.notify_waiters();
                 continue;
             }
 
@@ -117,7 +128,11 @@ impl Checkup {
                 } else {
                     self.ask_peers(channels, &mut peers, &mut first_asked).await
                 };
-            if self.record(&own, reference.as_deref()) {
+            let is_cleared = self.record(&own, reference.as_deref());
+            if is_cleared || self.aside().is_some() {
+                self.verdicts.notify_waiters();
+            }
+            if is_cleared {
                 sleep(REST).await;
             }
             sleep_until(next).await;

@@ -8,6 +8,7 @@ use fetch::{Client, Request};
 use http::StatusCode;
 use model::{Millis, Timestamp};
 use outlier::Trial;
+use parking_lot::Mutex;
 use remote::{Version, WRITTEN_HEADERS};
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
@@ -37,12 +38,17 @@ const LOG_INTERVAL: Millis = Millis::from_seconds(30);
 /// A request that takes longer makes the ingester compare itself with others.
 const SLOW_REQUEST: Duration = Duration::from_secs(2);
 
+/// After a denial has turned out to be no fault of this ingester, further ones drop their samples without probes for this time.
+const DENIAL: Duration = Duration::from_secs(60);
+
 /// The receiver of a queue.
 pub(crate) struct Endpoint {
     pub(crate) queue: Arc<Queue>,
     pub(crate) settings: QueueSettings,
     pub(crate) metrics: QueueMetrics,
     client: Client,
+    /// When probes have last shown that the receiver would deny other ingesters, too.
+    denied_at: Mutex<Option<Instant>>,
     /// Once it is cancelled, requests are no longer repeated.
     pub(crate) stop: CancellationToken,
 }
@@ -67,6 +73,7 @@ impl Endpoint {
             metrics: all.of(&queue.name, &settings.remote),
             client: Client::new(settings.remote.http.clone(), &components),
             stop: CancellationToken::new(),
+            denied_at: Mutex::default(),
             settings,
             queue,
         }
@@ -167,6 +174,14 @@ impl Endpoint {
                 fitness.checkup.doubt();
             }
             metrics.record_attempt(counts, batch.body.len(), begun.elapsed());
+            if response.as_ref().is_ok_and(is_denial)
+                && self
+                    .stop
+                    .run_until_cancelled(self.is_denied_alone())
+                    .await?
+            {
+                return None;
+            }
             let is_temporary = |status: StatusCode| {
                 status.is_server_error()
                     || (status == StatusCode::TOO_MANY_REQUESTS && remote.queue.retry_on_rate_limit)
@@ -193,6 +208,20 @@ impl Endpoint {
         }
         count(&metrics.too_old, counts);
         Some(Verdict::default())
+    }
+
+    /// Returns true if the receiver admits other ingesters, which should then send the samples that it has denied to this one.
+    async fn is_denied_alone(&self) -> bool {
+        if self
+            .denied_at
+            .lock()
+            .is_some_and(|at| at.elapsed() < DENIAL)
+        {
+            return false;
+        }
+        let is_alone = self.queue.fitness.checkup.finds_own_fault().await;
+        *self.denied_at.lock() = (!is_alone).then(Instant::now);
+        is_alone
     }
 
     fn report(&self, error: String, is_retried: bool) {
@@ -236,13 +265,17 @@ impl Verdict {
     }
 }
 
-/// Returns true if another ingester would probably get no better answer. A receiver that asks for a pause must get no probes, either.
-fn is_served(response: &fetch::Response) -> bool {
-    let is_denied = matches!(
+fn is_denial(response: &fetch::Response) -> bool {
+    matches!(
         response.status,
         StatusCode::UNAUTHORIZED | StatusCode::FORBIDDEN
-    );
-    !(is_denied || response.status.is_server_error()) || response.header("retry-after").is_some()
+    )
+}
+
+/// Returns true if another ingester would probably get no better answer. A receiver that asks for a pause must get no probes, either.
+fn is_served(response: &fetch::Response) -> bool {
+    !(is_denial(response) || response.status.is_server_error())
+        || response.header("retry-after").is_some()
 }
 
 /// Returns a request without samples. Random bytes in a field that no version has keep it large despite compression.
