@@ -2,6 +2,7 @@
 use std::time::Duration;
 
 use cluster::{LocalIngester, Membership};
+use model::protocol::LEASE;
 use proto::v1;
 use runtime::LocalServices;
 use tokio::time::sleep;
@@ -44,6 +45,8 @@ pub(crate) async fn while_connected(
     loop {
         set_ready(true);
         info!(target: "querier", "server is ready to receive web requests");
+        // The state of the cluster may arrive before the answer to the first heartbeat.
+        sleep(LEASE).await;
         while !is_cut_off() {
             sleep(CHECK_INTERVAL).await;
         }
