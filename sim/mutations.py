@@ -236,7 +236,12 @@ OF_MACHINES = {
     "local-contact": ("closed-firewall", instead("discoverer/src/service.rs", "self.group.is_voter(id)", "true")),
     "never-aside": ("no-alertmanager", instead("crates/outlier/src/lib.rs", "self.strikes.count_ones() >= MAX_STRIKES", "false")),
     "aside-for-all": ("receiver-down", instead("crates/outlier/src/lib.rs", "Finding::Common", "Finding::Worse(Reason::Error)", "return {};")),
-    "no-readmission": ("slow-disk-and-crash", instead(LEASE_ASIDE, "others.iter().filter(is_down).count()", "0")),
+    "no-readmission": (
+        "slow-disk-and-crash",
+        instead(LEASE_ASIDE, "others.iter().filter(is_down).count()", "0"),
+        instead(LEASE_ASIDE, "self.is_heard(*node, now)", "true", "{},"),
+    ),
+    "aside-in-handover": ("slow-disk-and-crash", instead(LEASE_ASIDE, "*away_at < now", "false")),
     "first-failure": ("no-targets", instead("ingester/src/scrape/doubt.rs", "self.second_opinion(true).await", "Opinion::default()")),
 }
 OF_EXEMPLARS = {

@@ -33,8 +33,8 @@ const TICK: Duration = Duration::from_millis(10);
 /// When the machine falls sick, in milliseconds since the start of the run.
 const ONSET: Range<u64> = 30_000..40_000;
 const SICK_FOR: Duration = Duration::from_secs(100);
-/// When the second fault of [`Extent::OneAndCrash`] comes, after the first.
-const CRASH_AFTER: Duration = Duration::from_secs(50);
+/// When the ingester of [`Extent::OneAndCrash`] is down, counted from the onset.
+const CRASH: Range<Duration> = Duration::from_secs(35)..Duration::from_secs(62);
 /// One of this number of seeds goes on until the machine has its work back, which doubles the time of the run.
 const RETURNS: u64 = 8;
 /// How long the checks may take, with the wait for that return.
@@ -58,7 +58,8 @@ pub fn run_gray(seed: u64, fault: Option<&GrayFault>) -> Outcome {
         .copied()
         .unwrap_or_else(|| GrayFault::random(&mut rng));
     let n_machines = match fault.extent {
-        Extent::Two | Extent::OneAndCrash => MAX_MACHINES,
+        Extent::Two => MAX_MACHINES,
+        Extent::OneAndCrash => N_FULL_MACHINES,
         Extent::One | Extent::Everybody => rng.usize(1..=MAX_MACHINES).max(N_FULL_MACHINES),
     };
 
@@ -141,19 +142,20 @@ impl Sickness {
             }
         }
 
-        let crashing = Host::Ingester(MAX_MACHINES - 1);
+        let crashing = Host::Ingester((self.machines[0] + 2) % N_FULL_MACHINES);
         while cluster.now() < until {
             let elapsed = cluster.now() - onset;
             self.hosts()
                 .for_each(|host| self.afflict(cluster, host, elapsed));
-            if self.fault.extent == Extent::OneAndCrash && elapsed == CRASH_AFTER {
+            if self.fault.extent == Extent::OneAndCrash && elapsed == CRASH.start {
                 cluster.kill(crashing);
+            } else if elapsed == CRASH.end {
+                cluster.restart(crashing);
             }
             cluster.run(TICK)?;
         }
 
         info!("fault ends");
-        cluster.restart(crashing);
         for host in self.hosts() {
             cluster.set_disk_times(host, DiskTimes::default());
             cluster.resume(host);

@@ -2,9 +2,9 @@
 use std::ops::Range;
 
 use super::{
-    CRASH_AFTER, Extent, Illness, Sickness,
+    CRASH, Extent, Illness, Sickness,
     users::{Attempt, N_PUSHED, READY},
-    world::Record,
+    world::{Record, TARGETS},
 };
 use crate::{
     Verdict,
@@ -54,6 +54,9 @@ pub(super) fn verdicts(record: &Record, sickness: &Sickness, stored: &Answer) ->
             evidence.regular_series(),
             evidence.sending(),
         ]);
+    }
+    if sickness.fault.extent == Extent::OneAndCrash {
+        verdicts.push(evidence.repair());
     }
     verdicts
 }
@@ -136,7 +139,7 @@ impl Evidence<'_> {
 
             // An error page is a complete answer, which counts at once.
             let since = match self.sickness.fault.illness {
-                Illness::Forbidden(_) => self.calm().start,
+                Illness::Forbidden(TARGETS) => self.calm().start,
                 _ => millis(READY),
             };
             for one in of("Always") {
@@ -241,7 +244,7 @@ impl Evidence<'_> {
     /// Fewer ingesters lack a lease than there are copies.
     fn leases(&self) -> Verdict {
         let mut verdict = Verdict::new("counts of leases", 10);
-        let crash = self.sickness.time.start + millis(CRASH_AFTER);
+        let crash = self.sickness.time.start + millis(CRASH.start);
         for roll in &self.record.rolls {
             let away = roll
                 .members
@@ -254,6 +257,29 @@ impl Evidence<'_> {
                 (away.len() >= REPLICATION_FACTOR.get())
                     .then(|| format!("{away:?} have no lease at {}", roll.at)),
             );
+        }
+        verdict
+    }
+
+    /// An ingester that returns gets all its samples, although another one is sick.
+    fn repair(&self) -> Verdict {
+        let mut verdict = Verdict::new("repaired members", 2);
+        let last = self
+            .record
+            .rolls
+            .iter()
+            .rfind(|roll| roll.at < self.sickness.time.end);
+        for one in last.iter().flat_map(|roll| &roll.members) {
+            if one
+                .id
+                .parse()
+                .is_ok_and(|host| !self.sickness.affects(host))
+            {
+                verdict.judge(
+                    (one.lacking_shards > 0)
+                        .then(|| format!("{} still lacks {} shards", one.id, one.lacking_shards)),
+                );
+            }
         }
         verdict
     }

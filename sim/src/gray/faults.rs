@@ -33,7 +33,7 @@ pub(super) enum Extent {
     One,
     /// Two of five, of which only one may lose its lease.
     Two,
-    /// One, and later the ingester of another machine is killed.
+    /// One, and later the ingester of another machine is killed, and starts again.
     OneAndCrash,
     /// All, so that nobody may be set aside.
     Everybody,
@@ -70,6 +70,7 @@ pub const GRAY_FAULTS: &[GrayFault] = &[
     fault("blocking-disk", BlockingDisk),
     fault("slow-syncs", SlowSyncs(millis(500))),
     fault("very-slow-syncs", SlowSyncs(millis(4000))).named_for("pushes"),
+    fault("stalling-syncs", SlowSyncs(millis(6500))),
     fault("slow-reads", SlowReads(millis(500))),
     fault("very-slow-reads", SlowReads(millis(5000))),
     fault("pausing-machine", Pauses(millis(3500), millis(2500))),
@@ -86,6 +87,7 @@ pub const GRAY_FAULTS: &[GrayFault] = &[
     fault("forbidding-targets", Forbidden(TARGETS)).named_for("scrapes"),
     fault("no-alertmanager", Network(Port(ALERTMANAGER), Dropped)),
     fault("no-receiver", Network(Port(RECEIVER), Dropped)),
+    fault("forbidding-receiver", Forbidden(RECEIVER)),
     fault("two-slow-disks", SlowSyncs(millis(3000))).of(Extent::Two).named_for("pushes"),
     fault("slow-disk-and-crash", SlowSyncs(millis(1500))).of(Extent::OneAndCrash).named_for("pushes"),
     fault("all-disks-slow", SlowSyncs(millis(700))).of(Extent::Everybody),

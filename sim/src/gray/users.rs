@@ -42,10 +42,12 @@ pub(super) struct Roll {
 }
 
 #[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
 pub(super) struct Member {
     pub(super) id: String,
     pub(super) role: String,
     pub(super) state: String,
+    pub(super) lacking_shards: u64,
     #[serde(default)]
     pub(super) aside: Vec<Aside>,
 }
