@@ -76,7 +76,8 @@ impl Fitness {
             let reason = checkup.aside()?;
             let symptom = match (work, reason) {
                 (Work::Notifications, Reason::Slow) => "reaches Alertmanager slowly",
-                (Work::Notifications, _) => "cannot reach Alertmanager",
+                (Work::Notifications, Reason::Error) => "cannot reach Alertmanager, or is refused",
+                (Work::Notifications, Reason::Timeout) => "cannot reach Alertmanager",
                 (_, Reason::Slow) => "gets its data slowly",
                 _ => "does not get its data in time",
             };

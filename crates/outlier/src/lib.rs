@@ -86,7 +86,7 @@ impl Trial {
 pub struct Standing {
     /// A bit for each of the last findings that was bad. The lowest is the latest.
     strikes: u16,
-    /// Set while the member is aside.
+    /// While the member is aside, the worst reason of that time.
     reason: Option<Reason>,
     /// The current time aside, or the last one.
     term: Option<Term>,
@@ -136,7 +136,7 @@ impl Standing {
                 if self.reason.is_some() || self.strikes.count_ones() >= MAX_STRIKES =>
             {
                 self.term = Some(self.term_after_strike(now));
-                self.reason = Some(reason);
+                self.reason = self.reason.max(Some(reason));
             }
             Finding::Fine | Finding::Common if self.may_return(now) => self.reason = None,
             _ => {}

@@ -208,10 +208,8 @@ pub(crate) fn aside(targets: &[Arc<TargetState>]) -> Option<v1::Aside> {
             .filter_map(|standing| standing.aside()),
     );
     let (reason, n_failing) = (*reasons.first()?, reasons.len());
-    let message = format!(
-        "cannot scrape {n_failing} of its {} targets; other ingesters scrape them",
-        targets.len()
-    );
+    let message =
+        format!("cannot scrape targets that other ingesters can; they have taken over {n_failing}");
     (n_failing * NAMED_PART >= targets.len())
         .then(|| cluster::aside::report(v1::Work::Scrapes, reason, message))
 }

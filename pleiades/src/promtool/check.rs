@@ -20,7 +20,7 @@ pub(crate) enum Command {
     Healthy(server::Server),
     /// Fail unless a server answers /-/ready with 200.
     Ready(server::Server),
-    /// Ask a querier for the members, and fail with the names of unhealthy ingesters and of members that are set aside.
+    /// Ask a querier for the members, and fail with the names of those that are unhealthy or set aside.
     Members(server::Server),
     /// Read rule files as a server would.
     Rules(rules::RuleFiles),

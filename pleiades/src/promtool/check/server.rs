@@ -22,9 +22,9 @@ pub(crate) struct Server {
     client: ClientArgs,
 }
 
-/// Returns what is wrong with `member`. Only an ingester counts when it is unhealthy, since a replaced querier stays listed for a while.
+/// Returns what is wrong with `member`. An unhealthy querier does not count, since a replaced one stays listed for a while.
 fn problems(member: &Member) -> Vec<String> {
-    if member.aside.is_empty() && member.role == "ingester" && member.state == "unhealthy" {
+    if member.aside.is_empty() && member.role != "querier" && member.state == "unhealthy" {
         return vec![format!(
             "{} has been unhealthy since {}",
             member.id, member.since
@@ -55,7 +55,7 @@ impl Server {
         if !problems.is_empty() {
             bail!("{}", problems.join("\n       "));
         }
-        Ok("No ingester is unhealthy, and no member is set aside.".to_owned())
+        Ok("No member is unhealthy or set aside.".to_owned())
     }
 
     /// Returns the body of the response at `path`. Fails unless the status is 200.
