@@ -26,6 +26,7 @@ mod neighbors;
 mod own_alerts;
 mod pushdown;
 mod quick_start;
+mod readiness;
 mod refusals;
 mod release;
 mod remote_write;
