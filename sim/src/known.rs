@@ -34,19 +34,19 @@ known_faults! {
     }
     ALERT_STARTS_OVER {
         effect: "A ruler that restarts while it reaches no other ruler and some data is unreachable may send a firing alert with a new start.",
-        runs: ["2087"],
+        runs: ["0 lone-ruler", "1 lone-ruler", "2 lone-ruler", "3 lone-ruler"],
     }
     NEW_TARGET_MISSING {
         effect: "While the replica that first knew a new target is unreachable, queries lack up to 30 s of its first samples, without a warning.",
-        runs: ["0 unnoticed-targets"],
+        runs: ["0 inherited-targets", "0 unnoticed-targets"],
     }
     TEAM_REFUSED_BELOW_LIMIT {
         effect: "While ingesters copy samples after scaling, a team below its limit can lose the samples of new series.",
-        runs: ["4 teams"],
+        runs: ["2024 teams", "2063 teams"],
     }
     TEAM_BEYOND_TWICE_ITS_LIMIT {
         effect: "After a restart of the whole cluster, or when shards move after a scale-out, a team can have more than twice its limit of series.",
-        runs: ["1010 teams", "1029 teams", "2032 teams"],
+        runs: ["1029 teams", "9 teams"],
     }
     EXEMPLARS_NOT_REPAIRED {
         effect: "Repair copies no exemplars, so replacing disks one after the other loses them.",
@@ -62,7 +62,7 @@ known_faults! {
     }
     SENT_FROM_TWO_PAGES {
         effect: "If two replicas scrape a page with several timestamps of a series, a receiver may get a sample twice.",
-        runs: ["37 sending", "1000 sending", "0 join-without-state"],
+        runs: ["2 start-without-leader", "3 start-without-leader", "9 start-without-leader"],
     }
     REPEATED_PUSH_SENT_TWICE {
         effect: "If a client or a member repeats a failed write, a receiver may get its samples twice.",

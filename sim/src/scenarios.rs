@@ -314,6 +314,13 @@ pub const SCENARIOS: &[Scenario] = &[
         during(34, 358, Ruler(1), Kill),
     ]),
     scenario("unreachable-leader", &[during(20, 50, Leader, NewAddress)]),
+    // The ruler starts without the states of the other one, and without some of the stored alerts.
+    scenario("lone-ruler", &[
+        during(20, 44, Ruler(1), Partition(Scope::Rulers)),
+        during(21, 44, Ingester(0), Kill),
+        during(21, 44, Ingester(1), Kill),
+        during(23, 24, Ruler(1), Kill),
+    ]),
     scenario("paused-ruler", &[
         during(33, 42, Ruler(0), Pause),
         during(53, 62, Ruler(1), Pause),
