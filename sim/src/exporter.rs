@@ -50,6 +50,8 @@ pub(crate) struct Scrape {
     pub(crate) clock: u64,
     /// Whether the answer took long, so that the ingester may have given up.
     pub(crate) is_slow: bool,
+    /// The timeout that the request names. A second scrape has only the rest of its slot.
+    pub(crate) timeout: Duration,
 }
 
 /// The labels `job` and `instance` of a target.
@@ -156,7 +158,9 @@ impl Exporter {
                 "api/v2/alerts" => exporter.receive_alerts(request, from).await,
                 job => {
                     let (job, instance) = (job.to_owned(), format!("{}:{port}", Host::Exporter));
-                    exporter.respond(Target { job, instance }, from).await
+                    exporter
+                        .respond(Target { job, instance }, from, timeout(&request))
+                        .await
                 }
             })
         };
@@ -191,7 +195,7 @@ impl Exporter {
     }
 
     /// Returns the current page, sometimes after a while.
-    async fn respond(&self, target: Target, by: Host) -> Response<Full<Bytes>> {
+    async fn respond(&self, target: Target, by: Host, timeout: Duration) -> Response<Full<Bytes>> {
         let keeps_connection = target.keeps_connections();
         let delays = self.delays(&target, by);
         let [before, after] = delays.unwrap_or_default().map(Duration::from_millis);
@@ -203,6 +207,7 @@ impl Exporter {
             at,
             clock,
             is_slow: delays.is_some(),
+            timeout,
         });
         sleep(before + after).await;
         let mut response = response("text/plain; version=0.0.4", page(clock));
@@ -223,6 +228,12 @@ impl Exporter {
         }
         (rng.u64(1..=SLOW) == 1).then(|| MAX_DELAYS.map(|max| rng.u64(0..=max)))
     }
+}
+
+fn timeout(request: &Request<Incoming>) -> Duration {
+    let header = request.headers()["x-prometheus-scrape-timeout-seconds"].to_str();
+    let seconds = header.ok().and_then(|text| text.parse().ok());
+    Duration::from_secs_f64(seconds.expect("a scrape names its timeout"))
 }
 
 pub(crate) fn response(content_type: &'static str, body: String) -> Response<Full<Bytes>> {

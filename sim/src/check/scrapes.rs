@@ -18,6 +18,8 @@ use crate::{
 const SYNC_TIME: Duration = Duration::from_millis(1_500);
 /// The greatest time from the start of a scrape until its request arrives, in milliseconds.
 const MAX_LAG: i64 = 150;
+/// The longest time of a scrape that is answered at once: two round trips, and the steps of the simulation.
+const QUICK_SCRAPE: Duration = Duration::from_millis(100);
 /// How long an ingester that is cut off may answer without a new target.
 const DISCOVERY_TIME: Duration = Duration::from_secs(12);
 /// For queries, a target begins when its replicas know it, if that takes at most this long.
@@ -206,8 +208,9 @@ impl<'a> TargetHistory<'a> {
             let is_lost = self
                 .disturbances(scrape.by)
                 .any(|d| d.is_loss && d.from > scrape.at);
+            let has_succeeded = !scrape.is_slow && scrape.timeout > QUICK_SCRAPE;
             // A failed row stands for this one while its ingester does not answer.
-            let is_up = !scrape.is_slow && !is_lost && query.is_healed && query.without.is_none();
+            let is_up = has_succeeded && !is_lost && query.is_healed && query.without.is_none();
             let error = match slots.get(&slot) {
                 None => Some(format!("the row of slot {slot} is missing")),
                 Some(0.0) if is_up && !self.may_be_relayed(scrape) => {
