@@ -34,11 +34,15 @@ known_faults! {
     }
     ALERT_STARTS_OVER {
         effect: "A ruler that restarts while it reaches no other ruler and some data is unreachable may send a firing alert with a new start.",
-        runs: ["0 lone-ruler", "1 lone-ruler", "2 lone-ruler", "3 lone-ruler"],
+        runs: ["0 lone-ruler", "1 lone-ruler", "2 lone-ruler"],
     }
     NEW_TARGET_MISSING {
         effect: "While the replica that first knew a new target is unreachable, queries lack up to 30 s of its first samples, without a warning.",
         runs: ["0 inherited-targets", "0 unnoticed-targets"],
+    }
+    SLOW_READS_DELAY_SENDING {
+        effect: "An ingester whose reads take seconds keeps its share of remote write, which then lags by more than 30 s. The metrics of the queue show that.",
+        runs: ["1149 gray", "1162 gray", "1295 gray", "1413 gray"],
     }
     TEAM_REFUSED_BELOW_LIMIT {
         effect: "While ingesters copy samples after scaling, a team below its limit can lose the samples of new series.",

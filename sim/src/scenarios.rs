@@ -314,11 +314,12 @@ pub const SCENARIOS: &[Scenario] = &[
         during(34, 358, Ruler(1), Kill),
     ]),
     scenario("unreachable-leader", &[during(20, 50, Leader, NewAddress)]),
-    // The ruler starts without the states of the other one, and without some of the stored alerts.
+    // The ruler starts without the states of the other one, and without some of the stored alerts, which nobody writes again.
     scenario("lone-ruler", &[
         during(20, 44, Ruler(1), Partition(Scope::Rulers)),
         during(21, 44, Ingester(0), Kill),
         during(21, 44, Ingester(1), Kill),
+        during(22, 44, Ruler(0), Kill),
         during(23, 24, Ruler(1), Kill),
     ]),
     scenario("paused-ruler", &[

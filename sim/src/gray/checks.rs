@@ -8,8 +8,10 @@ use super::{
 };
 use crate::{
     Verdict,
+    check::Demand,
     client::{Answer, Samples, Series},
     cluster::REPLICATION_FACTOR,
+    known::SLOW_READS_DELAY_SENDING,
     user::millis,
 };
 
@@ -53,6 +55,7 @@ pub(super) fn verdicts(record: &Record, sickness: &Sickness, stored: &Answer) ->
             evidence.alerts(),
             evidence.regular_series(),
             evidence.sending(),
+            evidence.leaders(),
         ]);
     }
     if sickness.fault.extent == Extent::OneAndCrash {
@@ -201,11 +204,18 @@ impl Evidence<'_> {
                 };
                 let arrival = self.record.receiver.arrival(series, at - slot..at + slot);
                 let is_late = arrival.is_none_or(|arrival| arrival > deadline);
-                verdict.judge(is_late.then(|| {
-                    format!(
-                        "the sample of {series:?} at {at} has reached the receiver at {arrival:?}"
+                let has_slow_reads = matches!(self.sickness.fault.illness, Illness::SlowReads(time) if time.as_secs() > 0);
+                let demand = Demand::Guaranteed.or_known(SLOW_READS_DELAY_SENDING, has_slow_reads);
+                verdict.judge_by(demand, is_late.then(|| { format!("the sample of {series:?} at {at} has reached the receiver at {arrival:?}"
                     )
                 }));
+                if has_slow_reads {
+                    let is_stuck =
+                        arrival.is_none_or(|arrival| arrival > deadline + MAX_SENDING_DELAY);
+                    verdict.judge(is_stuck.then(|| {
+                        format!("the sample of {series:?} at {at} is stuck until {arrival:?}")
+                    }));
+                }
             }
         }
         verdict
@@ -237,6 +247,27 @@ impl Evidence<'_> {
                 .flat_map(|one| &one.aside)
                 .any(|aside| aside.work == work);
             verdict.judge((!is_named).then(|| format!("nobody is named for {work}")));
+        }
+        verdict
+    }
+
+    /// The sick machine takes the lead from no healthy one.
+    fn leaders(&self) -> Verdict {
+        let mut verdict = Verdict::new("leaders", 0);
+        let rolls = self.record.rolls.iter();
+        let rolls = Vec::from_iter(
+            rolls.filter(|roll| self.sickness.time.contains(&roll.at) && !roll.leader.is_empty()),
+        );
+        for (before, after) in rolls.iter().zip(rolls.iter().skip(1)) {
+            let is_sick = before
+                .leader
+                .parse()
+                .is_ok_and(|host| self.sickness.affects(host));
+            verdict.judge_unless(
+                is_sick,
+                (before.leader != after.leader)
+                    .then(|| format!("{} has lost the lead at {}", before.leader, after.at)),
+            );
         }
         verdict
     }

@@ -38,6 +38,7 @@ pub(super) struct Attempt {
 pub(super) struct Roll {
     #[serde(skip)]
     pub(super) at: i64,
+    pub(super) leader: String,
     pub(super) members: Vec<Member>,
 }
 
