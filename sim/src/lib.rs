@@ -26,8 +26,8 @@
 //! build, and only if each run has its own process, as with the program `sim`: tokio numbers tasks per process and drops the
 //! tasks of a crashed host in the order of their numbers.
 //!
-//! `h2` forgets a cancelled stream after a second of real time. On the simulated network, gRPC clients therefore remember theirs
-//! for ever. Servers have no such setting, but reset a stream only if they answer before its request is complete.
+//! Libraries such as `h2` read the machine's clock directly. The program `sim` stops that clock (`frozen_clock.c`), or else a busy
+//! machine would give another run. `h2` then forgets no cancelled stream, so gRPC clients have no limit on their number.
 //!
 //! The iteration order of the standard library's hash maps is not seeded, so network traffic must not depend on it.
 //! Configuration files are read from the real disk, in the current directory, which must be that of this crate.
