@@ -44,6 +44,10 @@ known_faults! {
         effect: "An ingester whose reads take seconds keeps its share of remote write, which then lags by more than 30 s. The metrics of the queue show that.",
         runs: ["1149 gray", "1162 gray", "1295 gray", "1413 gray"],
     }
+    TIGHT_SCRAPE_FAILS_AGAIN {
+        effect: "An ingester whose path to a target flaps gets the target back after a good probe. If the interval has no room for a second scrape, its next timeout is stored as up = 0.",
+        runs: ["437 gray"],
+    }
     TEAM_REFUSED_BELOW_LIMIT {
         effect: "While ingesters copy samples after scaling, a team below its limit can lose the samples of new series.",
         runs: ["2024 teams", "2063 teams"],

@@ -11,7 +11,8 @@ use crate::{
     check::Demand,
     client::{Answer, Samples, Series},
     cluster::REPLICATION_FACTOR,
-    known::SLOW_READS_DELAY_SENDING,
+    known::{SLOW_READS_DELAY_SENDING, TIGHT_SCRAPE_FAILS_AGAIN},
+    network::Effect,
     user::millis,
 };
 
@@ -27,6 +28,8 @@ const MAX_ALERT_DELAY: i64 = 30_000;
 const MAX_SENDING_DELAY: i64 = 30_000;
 /// The time in which the leader notices a dead ingester and readmits a sick one.
 const READMISSION: i64 = 20_000;
+/// The interval of the job `tight`, which equals its timeout.
+const TIGHT_INTERVAL: i64 = 5_000;
 /// The groups of `sim/gray/rules.yml` that have alerts.
 const N_ALERTING_GROUPS: usize = 6;
 
@@ -77,6 +80,19 @@ impl Evidence<'_> {
             .filter(move |(series, _)| series[0] == name)
     }
 
+    /// Returns the times of the failed scrapes that a flapping path explains: those whose interval has no room for a second one.
+    fn tight_failures(&self) -> impl Iterator<Item = i64> {
+        let flaps = matches!(
+            self.sickness.fault.illness,
+            Illness::Network(_, Effect::Flapping(_))
+        );
+        let tight = self
+            .series("up")
+            .filter(move |(series, _)| flaps && series[1] == "tight");
+        let samples = tight.flat_map(|(_, samples)| samples);
+        samples.filter(|(_, up)| *up == 0.0).map(|(at, _)| *at)
+    }
+
     /// No acknowledged sample is lost, whichever querier has taken it and when.
     fn acknowledged_samples(&self) -> Verdict {
         let mut verdict = Verdict::new("acknowledged pushes", 10);
@@ -111,10 +127,15 @@ impl Evidence<'_> {
         } in all
         {
             if self.calm().contains(began) && !self.sickness.affects(*querier) {
+                let sees_failure = subject == "queries"
+                    && self
+                        .tight_failures()
+                        .any(|at| (at..at + 2 * TIGHT_INTERVAL).contains(began));
                 let problem = problem
                     .clone()
                     .or_else(|| (*took > MAX_LATENCY).then(|| format!("it took {took} ms")));
-                verdict.judge(
+                verdict.judge_by(
+                    Demand::Guaranteed.or_known(TIGHT_SCRAPE_FAILS_AGAIN, sees_failure),
                     problem.map(|problem| format!("{subject} at {began} to {querier}: {problem}")),
                 );
             }
@@ -166,7 +187,7 @@ impl Evidence<'_> {
         for (series, samples) in self.series("up").chain(self.series("beat")) {
             let (interval, expected) = match &*series[1] {
                 "roomy" => (10_000, 1.0),
-                "tight" => (5_000, 1.0),
+                "tight" => (TIGHT_INTERVAL, 1.0),
                 "short" => (3_000, 1.0),
                 "hanging" => (10_000, 0.0),
                 "failing" | "closed" => (5_000, 0.0),
@@ -177,9 +198,15 @@ impl Evidence<'_> {
                 .windows(2)
                 .any(|pair| pair[1].0 - pair[0].0 >= 2 * interval);
             let is_short = (samples.len() as i64) < (time.end - time.start) / interval - 1;
-            let is_wrong =
-                has_gap || is_short || samples.iter().any(|(_, value)| *value != expected);
-            verdict.judge(is_wrong.then(|| format!("{series:?} has {samples:?}")));
+            let wrong = Vec::from_iter(samples.iter().filter(|(_, value)| *value != expected));
+            let is_one_failure =
+                matches!(wrong[..], [(at, _)] if self.tight_failures().any(|failed| failed == *at));
+            let is_wrong = has_gap || is_short || (!wrong.is_empty() && !is_one_failure);
+            let text = || format!("{series:?} has {samples:?}");
+            verdict.judge(is_wrong.then(text));
+            if is_one_failure {
+                verdict.judge_by(Demand::Known(TIGHT_SCRAPE_FAILS_AGAIN), Some(text()));
+            }
         }
         verdict
     }
