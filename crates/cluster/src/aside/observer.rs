@@ -7,7 +7,7 @@ use std::{
 
 use futures::future::join_all;
 use model::NodeId;
-use outlier::{SLOW_MARGIN, Standing, Trial};
+use outlier::{Finding, SLOW_MARGIN, Standing, Trial};
 use parking_lot::Mutex;
 use proto::v1;
 use runtime::{Channels, Components};
@@ -46,6 +46,21 @@ struct ObserverState {
 struct Record {
     standing: Standing,
     hung_at: Option<Instant>,
+    /// The first and the last of the probes that have followed each other without a pause.
+    probed: Option<(Instant, Instant)>,
+}
+
+impl Record {
+    /// An ingester that is cut off from the leader is not probed. When it is back, the first probes may meet a connection that still hangs,
+    /// which must not keep it aside for as long again.
+    fn add(&mut self, finding: Finding, now: Instant) {
+        let series = self.probed.filter(|(_, last)| now < *last + HANG);
+        let first = series.map_or(now, |(first, _)| first);
+        self.probed = Some((first, now));
+        if self.standing.aside().is_none() || now >= first + HANG {
+            self.standing.record(finding, now.into());
+        }
+    }
 }
 
 /// Runs a `call` of `ingester`. If the call is slow or `has_failed`, the leader has the ingester probed.
@@ -178,13 +193,33 @@ impl Observer {
             if let Some(median) = others.get(others.len() / 2) {
                 let record = state.records.entry(key(member)).or_default();
                 let was_aside = record.standing.aside().is_some();
-                record
-                    .standing
-                    .record(own.against(*median), Instant::now().into());
+                record.add(own.against(*median), Instant::now());
                 if !was_aside && record.standing.aside().is_some() {
                     self.new_complaint.notify_one();
                 }
             }
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_hanging_connection_after_a_partition_does_not_keep_an_ingester_aside() {
+        let is_aside_after = |last_bad: u64| {
+            let (mut record, start) = (Record::default(), Instant::now());
+            for second in (0..8).chain(200..210) {
+                let finding = if second <= last_bad {
+                    Finding::Worse(outlier::Reason::Timeout)
+                } else {
+                    Finding::Fine
+                };
+                record.add(finding, start + Duration::from_secs(second));
+            }
+            record.standing.aside().is_some()
+        };
+        assert_eq!([201, 205].map(is_aside_after), [false, true]);
     }
 }
