@@ -1,4 +1,5 @@
 //! The place of this ingester in the cluster.
+mod ask_all;
 mod steadiness;
 
 use std::sync::{

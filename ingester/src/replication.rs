@@ -105,6 +105,10 @@ pub(crate) fn start(
     tasks.spawn_until_stopped("coverage", track);
     tasks.spawn_until_stopped("handover", handover::run(Arc::clone(&replica)));
     if !settings.is_only_ingester {
+        tasks.spawn_until_stopped(
+            "idle connections",
+            peers::close_idle_connections(Arc::clone(&replica.node)),
+        );
         tasks.spawn_until_stopped("cluster state", past::remember(Arc::clone(&replica)));
     }
     let interval = settings.storage.scrub_interval.to_std();

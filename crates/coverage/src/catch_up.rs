@@ -76,11 +76,30 @@ pub struct CatchUp {
 }
 
 impl Holdings<'_> {
+    /// Returns true if `peers` have enough copies of all that could be copied, so that further ones need not be asked.
+    pub fn wants_nothing(&self, peers: &Peers) -> bool {
+        self.repair(&self.repairable(), peers).wanted().is_empty()
+    }
+
+    fn repair<'r>(&'r self, shards: &'r ShardSet, peers: &'r Peers) -> Repair<'r> {
+        Repair {
+            me: self.me,
+            zone: self.zone,
+            own: self.own,
+            shards,
+            postponed: self.handovers,
+            since: self.since,
+            n_copies: self.n_copies,
+            peers: &peers.answered,
+        }
+    }
+
     fn kept(&self) -> Range<Timestamp> {
         self.since..self.own.watermark + Millis::new(1)
     }
 
-    fn lacking(&self) -> ShardTimes {
+    /// Returns the pairs of its shards that it does not cover, whether or not enough others do.
+    pub fn lacking(&self) -> ShardTimes {
         ShardTimes::of(self.owned.clone(), self.kept()).difference(&self.own.rows)
     }
 
@@ -172,35 +191,41 @@ impl CatchUp {
         }
     }
 
-    /// Returns the next transfer, if a peer can add anything, and the pairs that are lacking and not lost for good.
+    /// Returns the transfers that follow from answers of `peers` which have led to others before. Only new answers show that none is left.
+    pub fn go_on(
+        &mut self,
+        holdings: &Holdings<'_>,
+        peers: &Peers,
+        now: Timestamp,
+    ) -> Option<(Vec<Transfer>, ShardTimes)> {
+        let mut next = self.clone();
+        let chosen = Some(next.choose(holdings, peers, now))
+            .filter(|(transfers, _)| !transfers.is_empty())?;
+        *self = next;
+        Some(chosen)
+    }
+
+    /// Returns the next transfers, if a peer can add anything, and the pairs that are lacking and not lost for good.
     pub fn choose(
         &mut self,
         holdings: &Holdings<'_>,
         peers: &Peers,
         now: Timestamp,
-    ) -> (Option<Transfer>, ShardTimes) {
+    ) -> (Vec<Transfer>, ShardTimes) {
         let Holdings { me, own, .. } = *holdings;
-        let repair = Repair {
-            me,
-            zone: holdings.zone,
-            own,
-            shards: &holdings.repairable(),
-            postponed: holdings.handovers,
-            since: holdings.since,
-            n_copies: holdings.n_copies,
-            peers: &peers.answered,
-        };
-        let (wanted, transfer) = (repair.wanted(), repair.next(&self.sizes));
-        if transfer.is_none() {
+        let shards = holdings.repairable();
+        let repair = holdings.repair(&shards, peers);
+        let (wanted, transfers) = (repair.wanted(), repair.next(&self.sizes));
+        if transfers.is_empty() {
             self.sizes = TransferSizes::default();
         }
         let is_early = !wanted.within(peers.watermark..Timestamp::MAX).is_empty();
         // If nobody who answers has more, only ingesters without a lease can.
-        let is_hopeless = transfer.is_none() && !peers.is_incomplete && !is_early;
+        let is_hopeless = transfers.is_empty() && !peers.is_incomplete && !is_early;
         if !self.is_growing && (is_hopeless || wanted.within(self.missed()).is_empty()) {
             self.missed = NOTHING;
         }
-        self.idle = (transfer.is_some() || !is_early).then_some((holdings.version, now));
+        self.idle = (!transfers.is_empty() || !is_early).then_some((holdings.version, now));
 
         let mut lost = missing(holdings.kept(), &[(me, own)], holdings.lifetimes).lost;
         for peer in peers.answered.iter().filter(|_| is_hopeless) {
@@ -208,7 +233,7 @@ impl CatchUp {
         }
         let open = ShardTimes::of(own.rows.at(own.watermark), Timestamp::MIN..Timestamp::MAX);
         let growing = holdings.lacking().difference(&open);
-        (transfer, wanted.difference(&lost).union(&growing))
+        (transfers, wanted.difference(&lost).union(&growing))
     }
 }
 
@@ -294,7 +319,7 @@ mod tests {
         };
         let mut catch_up = CatchUp::new(at(10), at(20));
         assert_eq!(catch_up.check(&holdings, at(30)), Check::AskPeers);
-        assert_eq!(catch_up.choose(&holdings, &peers, at(30)).0, None);
+        assert_eq!(catch_up.choose(&holdings, &peers, at(30)).0, []);
         assert_eq!(catch_up.check(&holdings, at(31)), Check::Wait);
         assert_eq!(catch_up.check(&holdings, at(40)), Check::AskPeers);
 
@@ -304,8 +329,8 @@ mod tests {
             is_staying: true,
             zone: String::new(),
         });
-        let (transfer, _) = catch_up.choose(&holdings, &peers, at(40));
-        assert_eq!(transfer.unwrap().range, at(10)..at(21));
+        let (transfers, _) = catch_up.choose(&holdings, &peers, at(40));
+        assert_eq!(transfers[0].range, at(10)..at(21));
         assert_eq!(catch_up.missed(), at(10)..at(30));
 
         let holdings = Holdings {

@@ -24,8 +24,12 @@ pub struct Lifetime {
 impl Lifetime {
     /// Returns all pairs for which the ingester may have rows that others lack.
     pub(crate) fn pairs(&self) -> ShardTimes {
+        ShardTimes::of(ShardSet::ALL, self.time())
+    }
+
+    pub(crate) fn time(&self) -> Range<Timestamp> {
         let end = self.ended.map_or(Timestamp::MAX, |at| at + CLOCK_MARGIN);
-        ShardTimes::of(ShardSet::ALL, self.joined - CLOCK_MARGIN..end)
+        self.joined - CLOCK_MARGIN..end
     }
 }
 
@@ -232,6 +236,7 @@ impl Coverage {
     pub fn close(&mut self, me: NodeId, lifetimes: &[Lifetime], until: Timestamp) {
         let until = until.min(self.watermark);
         let mut closed = ShardTimes::of(ShardSet::ALL, self.beginning.expired().end..until);
+        closed = closed.difference(&self.rows);
         for member in lifetimes.iter().filter(|member| member.node != me) {
             // A member may have rows from before it joined: imported history, or rows by a clock that was set back since.
             let mut open = member
@@ -240,7 +245,10 @@ impl Coverage {
             if let Some(heard) = self.heard.get(&member.node) {
                 open = open.difference(heard);
             }
-            closed = closed.difference(&open.difference(&self.rows));
+            closed = closed.difference(&open);
+            if closed.is_empty() {
+                break;
+            }
         }
         self.rows = self.rows.union(&closed);
         self.drop_redundant();

@@ -1,5 +1,5 @@
 //! What the answers of some ingesters lack.
-use std::ops::Range;
+use std::{collections::BTreeSet, ops::Range};
 
 use model::{NodeId, Timestamp};
 
@@ -49,6 +49,28 @@ pub fn missing(
     lifetimes: &[Lifetime],
 ) -> Missing {
     let Arrivals { pushes, slots } = arrivals.into();
+    let answered = BTreeSet::from_iter(answers.iter().map(|(node, _)| *node));
+    let time_of = |member: &Lifetime| {
+        // A join that lies in the future was stamped by a wrong clock, and does not say since when the member has rows.
+        let is_misdated = member.ended.is_none() && member.joined.is_ahead_of(pushes.end);
+        let time = if is_misdated {
+            pushes.clone()
+        } else {
+            member.time()
+        };
+        time.start.max(pushes.start)..time.end.min(pushes.end)
+    };
+    let absent = lifetimes
+        .iter()
+        .filter(|member| !answered.contains(&member.node) && !time_of(member).is_empty());
+    let Some(doubtful) = absent
+        .clone()
+        .map(time_of)
+        .reduce(|a, b| a.start.min(b.start)..a.end.max(b.end))
+    else {
+        return Missing::default();
+    };
+
     // The retention of an ingester without samples has no beginning.
     let beginnings = answers.iter().map(|(_, coverage)| coverage.beginning);
     let first_kept = beginnings
@@ -56,10 +78,54 @@ pub fn missing(
         .map(|one| one.expired().end);
     let [kept_by_any, kept_by_all] =
         [first_kept.clone().min(), first_kept.max()].map(|at| at.unwrap_or(Timestamp::MIN));
-    let mut uncovered = ShardTimes::of(ShardSet::ALL, pushes.start.max(kept_by_any)..pushes.end);
+    let uncovered = uncovered(
+        doubtful.start.max(kept_by_any)..doubtful.end,
+        &slots,
+        answers,
+    );
+    if uncovered.is_empty() {
+        return Missing::default();
+    }
+
+    let mut unheard = Missing::default();
+    for member in absent {
+        let mut pairs = ShardTimes::of(ShardSet::ALL, time_of(member));
+        if member.ended.is_some() {
+            // Its rows may have gone to an ingester with a shorter retention.
+            pairs = pairs.within(kept_by_all..Timestamp::MAX);
+        }
+        for heard in answers
+            .iter()
+            .filter_map(|(_, c)| c.heard.get(&member.node))
+        {
+            pairs = pairs.difference(heard);
+        }
+        let all = if member.is_lost {
+            &mut unheard.lost
+        } else {
+            &mut unheard.silent
+        };
+        *all = all.union(&pairs);
+    }
+    let silent = unheard.silent.intersection(&uncovered);
+    let lost = unheard.lost.intersection(&uncovered).difference(&silent);
+    Missing { silent, lost }
+}
+
+/// Returns the pairs in `range` that none of `answers` covers. Missed slots matter only among `slots`.
+fn uncovered(
+    range: Range<Timestamp>,
+    slots: &Range<Timestamp>,
+    answers: &[(NodeId, &Coverage)],
+) -> ShardTimes {
+    // Most shards have one ingester that covers all the time. Without them, the many edges of stand-ins leave no trace in the result.
+    let rest = answers.iter().fold(ShardSet::ALL, |rest, (_, coverage)| {
+        rest.difference(&coverage.rows.throughout(&range))
+    });
+    let mut uncovered = ShardTimes::of(rest, range);
     for (_, coverage) in answers {
         if uncovered.is_empty() {
-            return Missing::default();
+            break;
         }
         uncovered = uncovered.difference(&coverage.rows);
         if !coverage.late_targets.is_empty() || !coverage.missed_slots.is_empty() {
@@ -68,34 +134,7 @@ pub fn missing(
             uncovered = uncovered.difference(&harmless.union(&coverage.late_targets));
         }
     }
-    let mut missing = Missing::default();
-    let has_answered = |node| answers.iter().any(|(answered, _)| *answered == node);
-    for member in lifetimes.iter().filter(|member| !has_answered(member.node)) {
-        // A join that lies in the future was stamped by a wrong clock, and does not say since when the member has rows.
-        let mut unheard = if member.ended.is_none() && member.joined.is_ahead_of(pushes.end) {
-            uncovered.clone()
-        } else {
-            uncovered.intersection(&member.pairs())
-        };
-        if member.ended.is_some() {
-            // Its rows may have gone to an ingester with a shorter retention.
-            unheard = unheard.within(kept_by_all..Timestamp::MAX);
-        }
-        for heard in answers
-            .iter()
-            .filter_map(|(_, c)| c.heard.get(&member.node))
-        {
-            unheard = unheard.difference(heard);
-        }
-        let pairs = if member.is_lost {
-            &mut missing.lost
-        } else {
-            &mut missing.silent
-        };
-        *pairs = pairs.union(&unheard);
-    }
-    missing.lost = missing.lost.difference(&missing.silent);
-    missing
+    uncovered
 }
 
 #[cfg(test)]

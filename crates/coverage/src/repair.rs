@@ -36,6 +36,17 @@ pub struct Transfer {
     pub range: Range<Timestamp>,
 }
 
+/// What a peer can add, the worst first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Offer {
+    /// It was asked before. Its export may lack damaged rows that its coverage claims.
+    Heard,
+    /// It may have some rows.
+    Unheard,
+    /// It has all rows.
+    Covered,
+}
+
 /// The view of an ingester that repairs its data.
 #[derive(Clone, Debug)]
 pub struct Repair<'a> {
@@ -80,46 +91,57 @@ impl Repair<'_> {
         lacking.difference(&copied.intersection(&spread.union(&nearby)))
     }
 
-    /// Returns the next transfer: the newest rows of the peer that can add most. `None` if no peer can add anything.
-    pub fn next(&self, sizes: &TransferSizes) -> Option<Transfer> {
+    /// Returns the next transfers, or none if no peer can add anything.
+    ///
+    /// That is the newest rows of the peer that covers most. What nobody covers may be anywhere, and is asked of all peers in turn.
+    pub fn next(&self, sizes: &TransferSizes) -> Vec<Transfer> {
         let wanted = self.wanted();
         if wanted.is_empty() {
-            return None;
+            return Vec::new();
         }
         let offers = self.peers.iter().filter_map(|peer| {
             let offer = self.offer(peer, &wanted);
-            // A peer is asked again last: its export may lack damaged rows that its coverage claims.
             let unheard = offer.difference(&self.own.heard_from(peer.node));
-            let complete = unheard.intersection(&peer.coverage.rows);
-            let mut ranked = [offer, unheard, complete].into_iter().enumerate();
-            let (rank, best) = ranked.rfind(|(_, pairs)| !pairs.is_empty())?;
-            Some(((rank, size(&best)), peer, best))
+            let covered = unheard.intersection(&peer.coverage.rows);
+            let kinds = [
+                (Offer::Covered, covered),
+                (Offer::Unheard, unheard),
+                (Offer::Heard, offer),
+            ];
+            let (kind, pairs) = kinds.into_iter().find(|(_, pairs)| !pairs.is_empty())?;
+            Some((kind, peer, pairs))
         });
-        let (_, peer, pairs) = offers.max_by_key(|(rank, peer, _)| (*rank, peer.node))?;
-        let mut pieces = pairs.pieces().rev();
-        let (mut range, mut shards) = pieces
-            .next()
-            .map(|(range, shards)| (range, shards.clone()))?;
-        if pairs.pieces().count() > FEW_PIECES {
-            for (earlier, others) in pieces {
-                let all = shards.union(others);
-                if !sizes.fits(peer.node, &all, &(earlier.start..range.end)) {
-                    break;
-                }
-                (range.start, shards) = (earlier.start, all);
-            }
-        }
-        let near = self
-            .offer(peer, &wanted)
-            .within(range.start - NEAR..range.end + NEAR);
-        let all = shards.union(&near.shards());
-        let times = near.pieces().fold(range.clone(), |times, (piece, _)| {
-            times.start.min(piece.start)..times.end.max(piece.end)
+        let offers = Vec::from_iter(offers);
+        let Some((best, source, _)) = offers
+            .iter()
+            .max_by_key(|(kind, peer, pairs)| (*kind, size(pairs), peer.node))
+        else {
+            return Vec::new();
+        };
+
+        let chosen = offers.iter().filter(|(kind, peer, _)| {
+            kind == best && (*best == Offer::Unheard || peer.node == source.node)
         });
-        if range.end <= range.start + MAX_JOINED && sizes.fits(peer.node, &all, &times) {
-            (shards, range) = (all, times);
-        }
-        Some(sizes.cut(peer, &shards, range))
+        let transfer = |(_, peer, pairs): &(Offer, &Peer, ShardTimes)| {
+            // By the time of the export, the watermark of the peer may have passed more.
+            let open = wanted.difference(&self.own.includes(self.me, &peer.coverage, peer.node));
+            let (shards, range) = newest(peer, pairs, sizes)?;
+            let (all, times) = with_near_holes(&shards, &range, &open);
+            let is_short =
+                range.end <= range.start + MAX_JOINED && sizes.fits(peer.node, &all, &times);
+            Some(
+                if is_short || transfer_size::has_little(peer, &all, &times) {
+                    Transfer {
+                        from: peer.node,
+                        shards: all,
+                        range: times,
+                    }
+                } else {
+                    sizes.cut(peer, &shards, range)
+                },
+            )
+        };
+        chosen.filter_map(transfer).collect()
     }
 
     /// Returns the wanted pairs for which `peer` can add something.
@@ -128,6 +150,44 @@ impl Repair<'_> {
         let included = self.own.includes(self.me, &peer.coverage, peer.node);
         wanted.within(Timestamp::MIN..until).difference(&included)
     }
+}
+
+/// Returns the newest piece of `pairs`. If there are many, it includes as many earlier ones as fit into a transfer from `peer`.
+fn newest(
+    peer: &Peer,
+    pairs: &ShardTimes,
+    sizes: &TransferSizes,
+) -> Option<(ShardSet, Range<Timestamp>)> {
+    let mut pieces = pairs.pieces().rev();
+    let (mut range, mut shards) = pieces
+        .next()
+        .map(|(range, shards)| (range, shards.clone()))?;
+    if pairs.pieces().count() > FEW_PIECES {
+        for (earlier, others) in pieces {
+            let all = shards.union(others);
+            if !sizes.fits(peer.node, &all, &(earlier.start..range.end)) {
+                break;
+            }
+            (range.start, shards) = (earlier.start, all);
+        }
+    }
+    Some((shards, range))
+}
+
+/// Extends `shards` and `range` to all of `holes` that follow each other closely. A part of a hole would leave a new edge, which peers inherit.
+fn with_near_holes(
+    shards: &ShardSet,
+    range: &Range<Timestamp>,
+    holes: &ShardTimes,
+) -> (ShardSet, Range<Timestamp>) {
+    let (mut shards, mut range) = (shards.clone(), range.clone());
+    for (time, others) in holes.pieces().chain(holes.pieces().rev()) {
+        if time.start < range.end + NEAR && range.start - NEAR < time.end {
+            range = range.start.min(time.start)..range.end.max(time.end);
+            shards = shards.union(others);
+        }
+    }
+    (shards, range)
 }
 
 /// Returns the number of pairs, in shards times milliseconds.
@@ -284,7 +344,7 @@ mod tests {
             peers: &peers_of(me, &[(NodeId(2), theirs)].into()),
         };
         assert_eq!(
-            repair.next(&TransferSizes::default()).unwrap().range,
+            repair.next(&TransferSizes::default())[0].range,
             at(0)..at(50_000)
         );
     }
@@ -313,7 +373,7 @@ mod tests {
                 from,
                 shards,
                 range,
-            }) = repair.next(&TransferSizes::default())
+            }) = repair.next(&TransferSizes::default()).pop()
             else {
                 return n_transfers;
             };
@@ -386,6 +446,40 @@ mod tests {
         ];
         let mut cluster = BTreeMap::from(holes.map(restarted));
         assert_eq!(repair(&mut cluster, NodeId(1), None), 2);
+    }
+
+    #[test]
+    fn the_time_before_a_cluster_existed_takes_one_transfer_from_each_peer() {
+        let evening = |node: u32, millis: i64| at(80_000_000 + i64::from(node) + millis);
+        let new = |node| Coverage {
+            rows: ShardTimes::of(ShardSet::ALL, evening(node, 0)..Timestamp::MAX),
+            watermark: evening(node, 5000),
+            beginning: crate::Beginning {
+                first_day: Some(at(0)),
+                ..Default::default()
+            },
+            ..Coverage::default()
+        };
+        let cluster = BTreeMap::from_iter((1..=100).map(|node| (NodeId(node), new(node))));
+        let repair = Repair {
+            me: NodeId(1),
+            zone: "",
+            own: &new(1),
+            shards: &ShardSet::ALL,
+            postponed: &ShardTimes::new(),
+            since: Timestamp::MIN,
+            n_copies: N_COPIES,
+            peers: &peers_of(NodeId(1), &cluster),
+        };
+        let whole = |node| Transfer {
+            from: NodeId(node),
+            shards: ShardSet::ALL,
+            range: Timestamp::MIN..evening(1, 0),
+        };
+        assert_eq!(
+            repair.next(&TransferSizes::default()),
+            Vec::from_iter((2..=100).map(whole))
+        );
     }
 
     #[test]

@@ -47,6 +47,14 @@ impl ShardTimes {
         }
     }
 
+    /// Returns the shards that are in the set during all of `range`.
+    pub(crate) fn throughout(&self, range: &Range<Timestamp>) -> ShardSet {
+        let inside = self.steps.iter().filter(|(from, _)| range.contains(from));
+        inside.fold(self.at(range.start), |all, (_, shards)| {
+            all.intersection(shards)
+        })
+    }
+
     /// Returns the ranges of time in which the set of shards stays the same and is not empty, in ascending order.
     pub fn pieces(&self) -> impl DoubleEndedIterator<Item = (Range<Timestamp>, &ShardSet)> {
         let steps = self.steps.iter().enumerate();

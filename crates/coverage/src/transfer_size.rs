@@ -68,6 +68,17 @@ impl TransferSizes {
     }
 }
 
+/// Returns true if `peer` can have only few rows of `shards` in `range`: it covers little of them, and has no long history there.
+pub(crate) fn has_little(peer: &Peer, shards: &ShardSet, range: &Range<Timestamp>) -> bool {
+    let first_day = peer.coverage.beginning.first_day.unwrap_or(range.end);
+    let stored = first_day.clamp(range.start, range.end)..range.end;
+    let covered = peer.coverage.rows.within(stored.clone());
+    let sizes = covered
+        .pieces()
+        .map(|(time, own)| size(&own.intersection(shards), &time));
+    millis(&stored) <= 2 * DAY && sizes.sum::<u128>() <= MIN_SIZE
+}
+
 /// Returns the number of pairs of `shards` and `range`, in shards times milliseconds.
 pub(crate) fn size(shards: &ShardSet, range: &Range<Timestamp>) -> u128 {
     shards.len() as u128 * millis(range)
@@ -125,7 +136,7 @@ mod tests {
                 n_copies: 2,
                 peers: std::slice::from_ref(&peer),
             };
-            let Some(transfer) = repair.next(&sizes) else {
+            let Some(transfer) = repair.next(&sizes).pop() else {
                 let all = ShardTimes::of(ShardSet::ALL, since..day(TODAY));
                 assert_eq!(own.rows, all);
                 return transfers;

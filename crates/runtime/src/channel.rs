@@ -4,7 +4,7 @@ mod route;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, net::IpAddr, sync::Arc};
+use std::{collections::BTreeMap, net::IpAddr, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use tonic::service::interceptor::InterceptedService;
@@ -53,6 +53,14 @@ impl Channels {
                 channel.reconnect();
             }
         }
+    }
+
+    /// Drops the channels to `callees` on which no call has begun for `time`. Their connections close after their last calls, and with
+    /// them the probes of both sides.
+    pub fn close_idle(&self, callees: &Callee, time: Duration) {
+        self.open
+            .lock()
+            .retain(|(_, callee), channel| !callees.includes(callee) || channel.idle_time() < time);
     }
 
     /// Returns the channel to `callee` at `address` (`host:port`). It connects at the first call.

@@ -1,33 +1,35 @@
 //! Asks the other ingesters whether writers can still skip this one for shards that it has gained. See [`coverage::Handovers`].
-use std::{sync::Arc, time::Duration};
+use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use coverage::STALLED_AFTER;
+use coverage::{Coverage, Peers, STALLED_AFTER, ShardTimes};
+use model::{Millis, NodeId};
+use proto::v1::Member;
 use tokio::time::sleep;
 use tracing::warn;
 
-use super::{Replica, peers};
+use super::{Replica, peers::Survey};
 
 /// The time between two requests for the coverage of the other ingesters.
 const PERIOD: Duration = Duration::from_secs(1);
 /// The time between two such requests while all handovers are stalled.
 const STALLED_PERIOD: Duration = Duration::from_secs(5);
+/// After this time, all ingesters are asked, even if a replica should have ended the handover.
+const PATIENCE: Millis = Millis::from_seconds(6);
 
 /// Finishes handovers whenever there are any.
 pub(crate) async fn run(replica: Arc<Replica>) {
     let mut is_stalled = false;
+    let (mut survey, mut surveyed) = (Survey::default(), ShardTimes::new());
     loop {
         sleep(if is_stalled { STALLED_PERIOD } else { PERIOD }).await;
-        if !replica.storage.coverage().handovers().is_empty() {
-            let asked_at = replica.node.now();
-            let cluster = Arc::clone(&replica.node.cluster.borrow());
-            let peers = peers::ask(&replica.node, &cluster).await;
-            replica
-                .storage
-                .coverage()
-                .open(replica.node.now(), |handovers| {
-                    handovers.finish(&peers.answered, peers.n_asked, asked_at)
-                });
+        let pending = replica.storage.coverage().handovers();
+        if pending != surveyed {
+            (survey, surveyed) = (Survey::of(pending.shards()), pending);
         }
+        if !surveyed.is_empty() {
+            finish(&replica, &surveyed, &mut survey).await;
+        }
+
         let pending = replica.storage.coverage().handovers();
         let stalled = pending.at(replica.node.now() - STALLED_AFTER);
         let was_stalled = is_stalled;
@@ -39,4 +41,45 @@ pub(crate) async fn run(replica: Arc<Replica>) {
             );
         }
     }
+}
+
+/// Finishes what it can of the `pending` handovers. The other replicas suffice if they cover the shards, so the rest is asked only otherwise.
+async fn finish(replica: &Replica, pending: &ShardTimes, survey: &mut Survey) {
+    let (node, shards) = (&replica.node, pending.shards());
+    let asked_at = node.now();
+    let cluster = Arc::clone(&node.cluster.borrow());
+    let open = |peers: &Peers| {
+        replica.storage.coverage().open(node.now(), |handovers| {
+            handovers.finish(&peers.answered, peers.n_asked, asked_at)
+        });
+    };
+
+    let replicas = BTreeSet::from_iter(
+        shards
+            .iter()
+            .flat_map(|shard| cluster.replicas.healthy(shard)),
+    );
+    let is_replica = |member: &Member| replicas.contains(&NodeId(member.node));
+    let peers = survey
+        .ask(node, &cluster, |member, _| is_replica(member))
+        .await;
+    open(&peers);
+
+    let left = replica.storage.coverage().handovers();
+    let uncovered = peers.answered.iter().fold(left.shards(), |rest, peer| {
+        rest.difference(&peer.coverage.rows.at(asked_at))
+    });
+    if uncovered.is_empty() && left.at(asked_at - PATIENCE).is_empty() {
+        return;
+    }
+    // A member that has known the state once rejects older ones for good.
+    let may_tell_more = |last: &Coverage| {
+        pending.at(last.watermark) != shards
+            || last.watermark.is_ahead_of(asked_at)
+            || !last.rows.is_empty()
+    };
+    let is_asked = |member: &Member, last: Option<&Coverage>| {
+        !is_replica(member) && last.is_none_or(may_tell_more)
+    };
+    open(&survey.ask(node, &cluster, is_asked).await);
 }

@@ -5,13 +5,13 @@
 use std::{sync::Arc, time::Duration};
 
 use cluster::{Cluster, Membership};
-use coverage::Leave;
+use coverage::{Leave, ShardSet};
 use futures::FutureExt as _;
 use model::{Millis, NodeId, Timestamp};
 use proto::v1::{LeaveRequest, MemberState, Role};
 use tracing::debug;
 
-use super::{Replica, exemplars::ExemplarHandover, peers};
+use super::{Replica, exemplars::ExemplarHandover, peers::Survey};
 use crate::storage::ticks;
 
 /// How often others are asked for what they have. Within this time they save what they reported.
@@ -30,6 +30,7 @@ pub(crate) async fn until_left(
         replica,
         membership,
         idle_since: None,
+        survey: Survey::of(ShardSet::ALL),
         exemplars: ExemplarHandover::default(),
     };
     let has_left = async {
@@ -49,6 +50,7 @@ struct Leaver {
     /// When its last shard and its last target had moved to others; `None` if it has any, or was not told to leave.
     idle_since: Option<Timestamp>,
     exemplars: ExemplarHandover,
+    survey: Survey,
 }
 
 impl Leaver {
@@ -86,13 +88,19 @@ impl Leaver {
         let members = cluster.members_of(Role::Ingester);
         let n_staying = members.filter(|member| member.state() != MemberState::Leaving);
         let (_, own) = self.replica.storage.coverage().current(now);
+        let peers = self
+            .survey
+            .ask(&self.replica.node, cluster, |member, _| {
+                member.state() != MemberState::Leaving
+            })
+            .await;
         let leave = Leave {
             me,
             own: &own,
             until,
             doubts_retention: self.replica.storage.delays_deletion(),
             n_copies: n_staying.count().min(cluster.replication_factor),
-            peers: &peers::ask(&self.replica.node, cluster).await.answered,
+            peers: &peers.answered,
         };
         let uncopied = leave.uncopied();
         if let Some((range, shards)) = uncopied.pieces().next_back() {

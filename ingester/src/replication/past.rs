@@ -1,13 +1,16 @@
 //! What the disk remembers of the cluster. Discoverers that have lost their state restore it from this.
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
 use cluster::{Disk, Past, Seen};
 use proto::v1;
-use tokio::sync::watch;
+use tokio::{sync::watch, time::timeout};
 use tsdb::Tsdb;
 
 use super::Replica;
 use crate::{settings::Settings, storage::state::SavedState};
+
+/// The pause after a state is saved, for each member. A state includes the shard map, and has a new version whenever any member starts.
+const PAUSE_PER_MEMBER: Duration = Duration::from_millis(100);
 
 /// Returns what the previous process has left in `saved` and `db`.
 pub(crate) fn recall(
@@ -34,7 +37,7 @@ pub(crate) fn recall(
     }
 }
 
-/// Saves each version of the cluster's state.
+/// Saves the cluster's state when it changes: a new shard map or deletion at once, and other changes after a pause.
 pub(crate) async fn remember(replica: Arc<Replica>) {
     let (mut states, mut saved) = (replica.node.cluster.clone(), 0);
     loop {
@@ -43,9 +46,14 @@ pub(crate) async fn remember(replica: Arc<Replica>) {
             return;
         };
         saved = cluster.version;
+        let (epoch, last_deletion) = (cluster.epoch, cluster.last_deletion);
+        let pause = PAUSE_PER_MEMBER * cluster.members.len() as u32;
         replica
             .storage
             .save("cluster", move |state| state.save_cluster(&cluster))
             .await;
+        let urgent =
+            states.wait_for(|new| (new.epoch, new.last_deletion) != (epoch, last_deletion));
+        let _ = timeout(pause, urgent).await;
     }
 }

@@ -5,7 +5,7 @@
 use std::{sync::Arc, time::Duration};
 
 use cluster::Cluster;
-use coverage::{CatchUp, Check, Holdings, ShardSet, ShardTimes, Transfer};
+use coverage::{CatchUp, Check, Coverage, Holdings, Peers, ShardSet, ShardTimes, Transfer};
 use hashring::ShardMap;
 use model::{NodeId, Shard, Timestamp};
 use proto::v1;
@@ -13,13 +13,22 @@ use runtime::{Chain, Readiness};
 use tokio::time::Instant;
 use tracing::{info, warn};
 
-use super::{Replica, damage::DamageTracker, peers, transfer};
-use crate::storage::ticks;
+use super::{
+    Replica,
+    damage::DamageTracker,
+    peers::Survey,
+    transfer::{self, TransferResult},
+};
+use crate::{node::Node, storage::ticks};
 
 /// How often the coverage is compared with that of others.
 const PERIOD: Duration = Duration::from_secs(1);
 /// How long the ingester waits for what it missed before it reports that it is ready.
 const MAX_UNREADY: Duration = Duration::from_secs(300);
+/// How long the answers of the peers serve for further transfers.
+const MAX_SURVEY_AGE: Duration = Duration::from_secs(10);
+/// Progress is saved when transfers have brought this many bytes.
+const MAX_UNSAVED_BYTES: u64 = 4 << 20;
 
 /// Repairs the data of this ingester.
 pub(crate) struct Repairer {
@@ -29,6 +38,7 @@ pub(crate) struct Repairer {
     catch_up: CatchUp,
     owned: OwnedShards,
     damage: DamageTracker,
+    survey: Survey,
 }
 
 /// The shards that a shard map assigns to an ingester.
@@ -67,6 +77,7 @@ impl Repairer {
             catch_up,
             owned: OwnedShards::default(),
             damage: DamageTracker::default(),
+            survey: Survey::default(),
         }
     }
 
@@ -78,31 +89,56 @@ impl Repairer {
                 self.readiness.set(true);
             }
             ticks.tick().await;
-            while let Some((transfer, source)) = self.next_transfer().await {
-                match transfer::run(&self.replica, &transfer, &source).await {
-                    Ok(copied) => {
-                        self.catch_up.copied(&transfer, copied.n_bytes);
-                        self.replace_damage(&copied.complete).await;
-                    }
-                    Err(status) => {
-                        self.catch_up.ask_again();
-                        self.replica.metrics.transfer_failures.inc();
-                        let error = status.message();
-                        warn!(
-                            from = source.grpc,
-                            error, "copying rows from a replica failed"
-                        );
-                        break;
-                    }
-                }
-            }
+            let mut recent = None;
+            while let Some(transfers) = self.next_transfers(&mut recent).await
+                && self.copy(&transfers).await
+            {}
         }
     }
 
-    /// Returns what to copy next, and the ingester that has it.
-    async fn next_transfer(&mut self) -> Option<(Transfer, v1::Member)> {
-        // Read before the members: all that joined up to this time are among them.
-        let confirmed = self.replica.storage.coverage().known().confirmed;
+    /// Runs `transfers` until they have brought many rows. Returns false if one has failed.
+    ///
+    /// The coverage changes once, at the end. If all peers were asked, it then needs no set for each of them.
+    async fn copy(&mut self, transfers: &[Transfer]) -> bool {
+        let replica = Arc::clone(&self.replica);
+        let (mut results, mut n_bytes, mut n_failures) = (Vec::new(), 0, 0);
+        for transfer in transfers {
+            let source = replica.node.cluster.borrow().member(transfer.from).cloned();
+            let Some(source) = source else { continue };
+            match transfer::copy(&replica, transfer, &source).await {
+                Ok(copied) => {
+                    self.catch_up.copied(transfer, copied.n_bytes);
+                    n_bytes += copied.n_bytes;
+                    results.push(copied);
+                }
+                Err(status) => {
+                    self.catch_up.ask_again();
+                    replica.metrics.transfer_failures.inc();
+                    warn!(
+                        from = source.grpc,
+                        error = status.message(),
+                        "copying rows from a replica failed"
+                    );
+                    n_failures += 1;
+                }
+            }
+            if n_bytes >= MAX_UNSAVED_BYTES {
+                break;
+            }
+        }
+
+        self.close(&results);
+        for copied in &results {
+            self.replace_damage(&copied.complete).await;
+        }
+        n_failures == 0
+    }
+
+    /// Returns what to copy next, if anything. `recent` has the last answers of all peers, with their time.
+    async fn next_transfers(
+        &mut self,
+        recent: &mut Option<(Instant, Peers)>,
+    ) -> Option<Vec<Transfer>> {
         let cluster = Arc::clone(&self.replica.node.cluster.borrow());
         let me = self.replica.node.id();
         if me == NodeId::default() || cluster.map().is_none() {
@@ -110,7 +146,7 @@ impl Repairer {
         }
         let owned = self.owned.of(me, cluster.replicas.map());
         self.lose_damaged(&cluster, &owned);
-        self.close(&cluster, me, confirmed);
+        self.close(&[]);
         let Replica {
             node,
             storage,
@@ -131,26 +167,47 @@ impl Repairer {
             n_copies: cluster.replication_factor,
             lifetimes: &cluster.lifetimes,
         };
-        let (transfer, lacking) = match self.catch_up.check(&holdings, node.now()) {
+        let (transfers, lacking) = match self.catch_up.check(&holdings, node.now()) {
             Check::Wait => return None,
-            Check::Lacking(lacking) => (None, lacking),
+            Check::Lacking(lacking) => {
+                self.survey = Survey::default();
+                (Vec::new(), lacking)
+            }
             Check::AskPeers => {
-                let peers = peers::ask(node, &cluster).await;
-                self.catch_up.choose(&holdings, &peers, node.now())
+                if self.survey.include(holdings.lacking().shards()) {
+                    *recent = None;
+                }
+                let usable = recent
+                    .as_ref()
+                    .filter(|(at, _)| at.elapsed() < MAX_SURVEY_AGE);
+                if let Some(chosen) =
+                    usable.and_then(|(_, peers)| self.catch_up.go_on(&holdings, peers, node.now()))
+                {
+                    chosen
+                } else {
+                    let peers = ask(&mut self.survey, node, &cluster, &holdings).await;
+                    let (_, peers) = recent.insert((Instant::now(), peers));
+                    self.catch_up.choose(&holdings, peers, node.now())
+                }
             }
         };
         metrics.set_lacking(&lacking);
-        let transfer = transfer?;
-        let source = cluster.member(transfer.from)?.clone();
-        Some((transfer, source))
+        Some(transfers).filter(|transfers| !transfers.is_empty())
     }
 
-    /// Adds what needs no transfer: the times up to `confirmed` for which every other member was heard.
-    fn close(&self, cluster: &Cluster, me: NodeId, confirmed: Timestamp) {
+    /// Adds the `results` of transfers to the coverage, and then the confirmed times for which every other member was heard.
+    fn close(&self, results: &[TransferResult]) {
+        // Read before the members: all that joined up to this time are among them.
+        let confirmed = self.replica.storage.coverage().known().confirmed;
+        let cluster = Arc::clone(&self.replica.node.cluster.borrow());
+        let me = self.replica.node.id();
         self.replica
             .storage
             .coverage()
             .update(self.replica.node.now(), |own| {
+                for copied in results {
+                    copied.add_to(own);
+                }
                 own.close(me, &cluster.lifetimes, confirmed);
             });
     }
@@ -196,4 +253,24 @@ impl Repairer {
             }
         }
     }
+}
+
+/// Asks the ingesters that had some of the lacking rows, and all others unless these suffice.
+///
+/// An ingester that was added lacks the history of its shards for as long as that is kept, and has to notice when a copy of it is lost.
+async fn ask(
+    survey: &mut Survey,
+    node: &Node,
+    cluster: &Cluster,
+    holdings: &Holdings<'_>,
+) -> Peers {
+    let lacking = holdings.lacking();
+    let has_rows = |last: Option<&Coverage>| {
+        last.is_some_and(|last| !last.rows.intersection(&lacking).is_empty())
+    };
+    let holders = survey.ask(node, cluster, |_, last| has_rows(last)).await;
+    if holdings.wants_nothing(&holders) {
+        return holders;
+    }
+    survey.ask(node, cluster, |_, last| !has_rows(last)).await
 }

@@ -29,6 +29,24 @@ pub(crate) struct TransferResult {
     pub(crate) n_samples: u64,
     /// The encoded size of all that the source has sent.
     pub(crate) n_bytes: u64,
+    /// What was asked for, without the time that has expired meanwhile.
+    kept: Transfer,
+    /// The coverage of the source.
+    theirs: Coverage,
+}
+
+impl TransferResult {
+    /// Adds what was copied to the `own` coverage.
+    pub(super) fn add_to(&self, own: &mut Coverage) {
+        let Transfer {
+            from,
+            shards,
+            range,
+        } = &self.kept;
+        // The clock may have been set back meanwhile.
+        let end = range.end.min(own.watermark + Millis::new(1));
+        own.add_transfer(*from, &self.theirs, shards, range.start..end);
+    }
 }
 
 /// How the source sends the groups of its volumes.
@@ -50,8 +68,22 @@ struct Received {
     n_bytes: u64,
 }
 
-/// Copies rows from the ingester `source`.
+/// Copies rows from the ingester `source`, and adds them to the coverage.
 pub(crate) async fn run(
+    replica: &Replica,
+    transfer: &Transfer,
+    source: &v1::Member,
+) -> Result<TransferResult, Status> {
+    let copied = copy(replica, transfer, source).await?;
+    replica
+        .storage
+        .coverage()
+        .update(replica.node.now(), |own| copied.add_to(own));
+    Ok(copied)
+}
+
+/// Like [`run`], but leaves the coverage as it is.
+pub(super) async fn copy(
     replica: &Replica,
     transfer: &Transfer,
     source: &v1::Member,
@@ -82,19 +114,16 @@ pub(crate) async fn run(
         n_bytes += rows.n_bytes;
     }
     replica.forwarding.copy_unsent(transfer).await?;
-    replica
-        .storage
-        .coverage()
-        .update(replica.node.now(), |own| {
-            // The clock may have been set back meanwhile.
-            let end = transfer.range.end.min(own.watermark + Millis::new(1));
-            own.add_transfer(transfer.from, &theirs, &transfer.shards, first_kept..end);
-        });
     let (n_shards, from) = (transfer.shards.len(), transfer.from.0);
     info!(from, n_shards, start = %transfer.range.start, end = %transfer.range.end, n_samples, n_bytes, "rows copied from a replica");
     let until = transfer.range.end.min(theirs.watermark + Millis::new(1));
     Ok(TransferResult {
         complete: theirs.rows.within(transfer.range.start..until),
+        kept: Transfer {
+            range: first_kept..transfer.range.end,
+            ..transfer.clone()
+        },
+        theirs,
         n_samples,
         n_bytes,
     })

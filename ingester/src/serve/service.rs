@@ -277,8 +277,9 @@ impl Ingester for Service {
         &self,
         request: Request<v1::CoverageRequest>,
     ) -> Result<Response<v1::CoverageResponse>, Status> {
+        let request = request.into_inner();
         let mut tracker = self.0.storage.coverage();
-        let (version, coverage) = match request.into_inner().version {
+        let (version, coverage) = match request.version {
             0 => tracker.current(self.0.node.now()),
             version => {
                 let coverage = tracker.version(version);
@@ -286,9 +287,20 @@ impl Ingester for Service {
                 (version, coverage.ok_or_else(unknown)?)
             }
         };
+        drop(tracker);
+
+        let message = if version == request.known_version {
+            None
+        } else if request.shards.is_empty() {
+            Some((&*coverage).into())
+        } else {
+            let shards = ShardSet::decode(&request.shards).map_err(WireError::from)?;
+            Some((&coverage.part(&shards, Timestamp::MIN..Timestamp::MAX)).into())
+        };
         Ok(Response::new(v1::CoverageResponse {
             version,
-            coverage: Some((&*coverage).into()),
+            coverage: message,
+            watermark_millis: coverage.watermark.as_millis(),
         }))
     }
 }

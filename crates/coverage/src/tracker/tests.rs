@@ -319,7 +319,7 @@ fn thousands_of_holes_stay_small_and_are_repaired_in_few_transfers() {
             n_copies: 2,
             peers: &peers,
         };
-        let transfer = repair.next(&sizes).unwrap();
+        let transfer = repair.next(&sizes).remove(0);
         sizes.adapt(&transfer, 1 << 20);
         own.add_transfer(
             transfer.from,

@@ -58,6 +58,7 @@ struct RouteState {
     endpoint: Endpoint,
     link: Mutex<Arc<Link>>,
     warned_at: Mutex<Option<Instant>>,
+    called_at: Mutex<Instant>,
 }
 
 /// One of tonic's channels, which cannot be told to drop a working connection. A replaced link closes after its last call.
@@ -123,7 +124,13 @@ impl CheckedChannel {
             route,
             endpoint,
             warned_at: Mutex::default(),
+            called_at: Mutex::new(Instant::now()),
         })))
+    }
+
+    /// Returns the time since the last call began.
+    pub(super) fn idle_time(&self) -> Duration {
+        self.0.called_at.lock().elapsed()
     }
 
     pub(super) fn reconnect(&self) {
@@ -135,6 +142,7 @@ impl CheckedChannel {
 impl RouteState {
     /// Returns the link for the next call.
     fn link(&self) -> Arc<Link> {
+        *self.called_at.lock() = Instant::now();
         let mut link = self.link.lock();
         let is_misdirected = link.is_misdirected.load(Ordering::Relaxed);
         if is_misdirected && link.opened_at.elapsed() >= REPLACE_INTERVAL {

@@ -18,8 +18,10 @@ pub(super) struct Round<'a, T> {
     needed: Needed<'a>,
     begun: Instant,
     answers: Answers<T>,
-    /// Whether the answers so far are complete.
+    /// Whether the answers so far were found to be complete.
     has_all: bool,
+    /// Whether [`Self::will_be_complete`] may have changed since it was last called.
+    has_news: bool,
     /// The ingesters to ask next.
     next: Vec<&'a v1::Member>,
     /// The ingesters that have just failed. They are asked only if the others cannot have all data.
@@ -46,6 +48,7 @@ impl<'a, T: Send + 'static> Round<'a, T> {
             begun: Instant::now(),
             answers,
             has_all: false,
+            has_news: true,
             next,
             skipped,
             pending: BTreeMap::new(),
@@ -74,14 +77,21 @@ impl<'a, T: Send + 'static> Round<'a, T> {
                 let call = async move { (node, call.await) }.instrument(span);
                 calls.push(run_call(call, is_local));
             }
-            if !self.skipped.is_empty() && !self.will_be_complete() {
+            if std::mem::take(&mut self.has_news)
+                && !self.skipped.is_empty()
+                && !self.will_be_complete()
+            {
                 // Only the skipped ingesters have some of the data, and they may have recovered.
                 self.next.append(&mut self.skipped);
                 continue;
             }
-            let patience = self.patience(hedge());
-            let until = patience.map_or(deadline, |time| deadline.min(Instant::now() + time));
-            match timeout_at(until, calls.next()).await {
+            let (patience, gives_up) = self.patience(hedge());
+            let mut next = timeout_at(deadline.min(Instant::now() + patience), calls.next()).await;
+            // Only an ingester that is late makes it worth finding out what the others lack.
+            if next.is_err() && !gives_up && !self.has_all() {
+                next = timeout_at(deadline, calls.next()).await;
+            }
+            match next {
                 Ok(Some((node, outcome))) => self.end_call(node, outcome)?,
                 _ => return Ok(self.finish(hedge().is_some())),
             }
@@ -118,9 +128,15 @@ impl<'a, T: Send + 'static> Round<'a, T> {
         node: NodeId,
         outcome: Result<(Arc<Coverage>, T), ReadError>,
     ) -> Result<(), ReadError> {
-        let Some(Pending { name, .. }) = self.pending.remove(&node) else {
+        let Some(Pending {
+            name,
+            coverage: expected,
+            ..
+        }) = self.pending.remove(&node)
+        else {
             return Ok(());
         };
+        self.has_news |= !matches!(&outcome, Ok((coverage, _)) if Arc::ptr_eq(coverage, &expected));
         let answers = &mut self.answers;
         match outcome {
             Ok((coverage, answer)) => {
@@ -137,18 +153,24 @@ impl<'a, T: Send + 'static> Round<'a, T> {
         Ok(())
     }
 
-    /// Returns how long to wait for the next answer; `None` while data is missing.
-    fn patience(&mut self, hedge: Option<Duration>) -> Option<Duration> {
-        let (pending, elapsed) = (self.pending.values(), self.begun.elapsed());
-        let longest = pending
-            .map(|call| call.standing.patience(elapsed, hedge))
-            .max()?;
-        self.has_all = self.has_all || is_complete(self.answers.missing_of(self.needed));
+    /// Returns how long to wait for the next answer if the others are complete, and whether the wait ends then even if they are not.
+    fn patience(&mut self, hedge: Option<Duration>) -> (Duration, bool) {
+        let elapsed = self.begun.elapsed();
         let is_silent = |node: &NodeId| self.ingesters.is_silent(*node);
-        if self.pending.keys().all(is_silent) {
-            return Some(Standing::Suspect.patience(elapsed, hedge.filter(|_| self.has_all)));
+        if !self.pending.is_empty() && self.pending.keys().all(is_silent) {
+            let hedge = hedge.filter(|_| self.has_all());
+            return (Standing::Suspect.patience(elapsed, hedge), true);
         }
-        self.has_all.then_some(longest)
+        let times = self
+            .pending
+            .values()
+            .map(|call| call.standing.patience(elapsed, hedge));
+        (times.max().unwrap_or_default(), false)
+    }
+
+    fn has_all(&mut self) -> bool {
+        self.has_all = self.has_all || is_complete(self.answers.missing_of(self.needed));
+        self.has_all
     }
 
     /// Returns true if no data is missing once the pending ingesters have answered, too.

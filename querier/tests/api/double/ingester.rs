@@ -398,6 +398,7 @@ impl Ingester for Double {
             ..Coverage::default()
         };
         Ok(Response::new(v1::CoverageResponse {
+            watermark_millis: 0,
             version: request.into_inner().version,
             coverage: Some((&coverage).into()),
         }))
