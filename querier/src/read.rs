@@ -14,6 +14,7 @@ pub(crate) mod explain;
 mod fanout;
 mod fetch;
 mod gaps;
+mod reach;
 mod restricted;
 mod sources;
 mod tiers;
@@ -45,6 +46,7 @@ pub(crate) use self::{
     error::{ReadError, Retry},
     fanout::{Answers, Ingesters},
     gaps::Gaps,
+    reach::Reach,
     sources::{Foreign, Source},
     tiers::{PIECE, Tiers},
 };
@@ -56,6 +58,8 @@ pub(crate) struct Request<'a> {
     pub(crate) selections: &'a [Selection],
     /// The query whose selections these are, if its aggregations may be computed where the samples are.
     pub(crate) aggregation: Option<Aggregation>,
+    /// The steps of that query, if the read may fail with [`ReadError::Divided`].
+    pub(crate) divisible: Option<Reach>,
     /// The series of [other servers](Reader::read_sources), which are merged with the stored ones.
     pub(crate) foreign: &'a [(usize, GroupSlice)],
     /// The first strategy to try, unless the configured one is a later one.

@@ -2,7 +2,7 @@
 use std::{sync::Arc, time::Duration};
 
 use cluster::Aggregation;
-use promql::{EvalError, Evaluation, Plan, source::Selection};
+use promql::{EvalError, Evaluation, Plan, ast::Expr, source::Selection};
 use rules::replay::Overlay;
 use runtime::{Canceled, RequestMemory};
 use tokio::time::{Instant, timeout_at};
@@ -14,7 +14,9 @@ use super::{
 };
 use crate::{
     Strategy,
-    read::{Data, Foreign, Purpose, Request, Response, explain::Handling, look_ahead},
+    read::{
+        Data, Foreign, Purpose, Reach, ReadError, Request, Response, explain::Handling, look_ahead,
+    },
 };
 
 /// A query that has left the queue.
@@ -31,15 +33,29 @@ pub(super) struct Execution<'a> {
 }
 
 impl Execution<'_> {
-    /// Returns the result of `plan`.
-    pub(super) async fn run(&self, mut plan: Plan) -> Result<Answer, QueryError> {
+    /// Returns the result of `plan`. With its `expr`, it may be evaluated in pieces.
+    pub(super) async fn run(
+        &self,
+        mut plan: Plan,
+        expr: Option<Arc<Expr>>,
+    ) -> Result<Answer, QueryError> {
+        let divisible = Reach::of(&plan).filter(|_| expr.is_some());
+        let expr = expr.filter(|_| divisible.is_some());
         look_ahead(&mut plan.selections, self.engine.components.clock.now());
         let (plan, begun) = (Arc::new(plan), Instant::now());
-        match self.attempt(&plan, self.query.strategy, begun).await {
+        let response = match (self.read(&plan, self.query.strategy, divisible).await, expr) {
+            (Err(ReadError::Divided(pieces)), Some(expr)) => {
+                return self.run_between_moves(&plan, expr, pieces).await;
+            }
+            (response, _) => response?,
+        };
+
+        match self.answer(&plan, response, begun).await {
             // The states from the ingesters cannot be added up.
             Err(QueryError::Eval(error @ EvalError::Indivisible(_))) => {
                 self.engine.metrics.fallbacks.inc();
-                let mut answer = self.attempt(&plan, Strategy::OneCopy, begun).await?;
+                let response = self.read(&plan, Strategy::OneCopy, None).await?;
+                let mut answer = self.answer(&plan, response, begun).await?;
                 if let Some(explanation) = &mut answer.explanation {
                     explanation.fallbacks.insert(0, error.to_string());
                 }
@@ -63,12 +79,12 @@ impl Execution<'_> {
             .filter(|overlay| overlay.affects(plan))
     }
 
-    async fn attempt(
+    async fn read(
         &self,
         plan: &Arc<Plan>,
         strategy: Strategy,
-        begun: Instant,
-    ) -> Result<Answer, QueryError> {
+        divisible: Option<Reach>,
+    ) -> Result<Response, ReadError> {
         let query = self.query;
         self.running.set_phase("reading");
         let request = Request {
@@ -78,10 +94,21 @@ impl Execution<'_> {
                 plan: Arc::clone(plan),
             }),
             foreign: self.foreign.as_ref().map_or(&[], |foreign| &foreign.slices),
+            divisible,
             strategy,
             purpose: self.purpose(),
             deadline: self.deadline,
         };
+        self.engine.reader.read(request).await
+    }
+
+    async fn answer(
+        &self,
+        plan: &Arc<Plan>,
+        response: Response,
+        begun: Instant,
+    ) -> Result<Answer, QueryError> {
+        let query = self.query;
         let Response {
             data,
             memory,
@@ -89,7 +116,7 @@ impl Execution<'_> {
             sources,
             mut explanation,
             ..
-        } = self.engine.reader.read(request).await?;
+        } = response;
         let fetching = begun.elapsed();
         let unread_archive = gaps
             .as_ref()

@@ -1,17 +1,17 @@
-//! Evaluates a range query that reaches into the archive in pieces of its steps, so that most of them read either the archive or the disks.
+//! Evaluates a range query in pieces of its steps, so that most of them read either the archive or the disks, and cross no move of a shard.
 use std::{collections::BTreeSet, sync::Arc};
 
-use futures::{StreamExt as _, TryStreamExt as _, stream};
-use model::{Millis, Steps, TimeRange, Timestamp};
+use futures::{StreamExt as _, TryStreamExt as _, future::BoxFuture, stream};
+use model::{Millis, Steps};
 use promql::{EvalError, Plan, QueryValue, ast::Expr};
 
 use super::{Answer, QueryError, execution::Execution};
 use crate::{
     cache::join,
-    read::{DataState, PIECE, Tiers, range_of},
+    read::{DataState, PIECE, Reach, Tiers, range_of},
 };
 
-/// The number of pieces that are read at once.
+/// The number of pieces of the archive that are read at once.
 const CONCURRENCY: usize = 8;
 
 impl Execution<'_> {
@@ -26,15 +26,38 @@ impl Execution<'_> {
             .flatten();
         let pieces = tiers.map_or_else(Vec::new, |tiers| divide(&plan, &tiers));
         if pieces.len() < 2 {
-            drop(expr);
-            return self.run(plan).await;
+            return self.run(plan, Some(expr)).await;
         }
+        self.run_each(&plan, expr, pieces, true).await
+    }
+
+    /// Returns the result of the `plan` of `expr` from `pieces` that are not divided again.
+    pub(super) fn run_between_moves<'f>(
+        &'f self,
+        plan: &'f Plan,
+        expr: Arc<Expr>,
+        pieces: Vec<Steps>,
+    ) -> BoxFuture<'f, Result<Answer, QueryError>> {
+        Box::pin(self.run_each(plan, expr, pieces, false))
+    }
+
+    async fn run_each(
+        &self,
+        plan: &Plan,
+        expr: Arc<Expr>,
+        pieces: Vec<Steps>,
+        has_archive: bool,
+    ) -> Result<Answer, QueryError> {
         let (steps, options, max_samples) = (plan.steps, &plan.options, plan.options.max_samples);
         let runs = Vec::from_iter(pieces.into_iter().map(|steps| {
             let expr = Arc::clone(&expr);
-            async move { self.run(self.plan_for(steps, options, expr).await?).await }
+            async move {
+                let plan = self.plan_for(steps, options, Arc::clone(&expr)).await?;
+                self.run(plan, has_archive.then_some(expr)).await
+            }
         }));
-        let mut answers = stream::iter(runs).buffered(CONCURRENCY);
+        // An ingester declines aggregations of its disk that have to wait.
+        let mut answers = stream::iter(runs).buffered(if has_archive { CONCURRENCY } else { 1 });
         let mut all = answers.try_next().await?.expect("there are pieces");
         while let Some(next) = answers.try_next().await? {
             all.append(next, max_samples)?;
@@ -46,13 +69,10 @@ impl Execution<'_> {
 
 /// Divides the steps of a range query whose selections reach into the archive. Returns nothing for any other query.
 fn divide(plan: &Plan, tiers: &Tiers) -> Vec<Steps> {
-    let (Steps::Range { step, .. }, Some(selected)) = (plan.steps, range_of(&plan.selections))
-    else {
+    let (Some(reach), Some(selected)) = (Reach::of(plan), range_of(&plan.selections)) else {
         return Vec::new();
     };
-    // The input of the step at `t` lies between `t - before` and `t + after`.
-    let before = plan.steps.start() - selected.start() + plan.subquery_steps;
-    let after = selected.end() - plan.steps.last() + model::MAX_END_DELAY;
+    let Reach { before, after, .. } = reach;
     let on_disks = tiers.on_disks_since() + before;
     if !tiers.needs_archive(selected) {
         return Vec::new();
@@ -63,19 +83,12 @@ fn divide(plan: &Plan, tiers: &Tiers) -> Vec<Steps> {
     let borders = BTreeSet::from_iter(borders.filter(|at| *at < on_disks).chain([on_disks]));
     // Each piece reads its whole window, which must not outweigh its steps.
     let length = PIECE.max(before + after);
-    let key = |at: &Timestamp| {
+    reach.pieces(|at| {
         (
-            borders.range(..=*at).count(),
-            (*at < on_disks).then(|| at.floor(length)),
+            borders.range(..=at).count(),
+            (at < on_disks).then(|| at.floor(length)),
         )
-    };
-    let times = Vec::from_iter(plan.steps.iter());
-    let pieces = times.chunk_by(|a, b| key(a) == key(b));
-    let piece = |times: &[Timestamp]| Steps::Range {
-        range: TimeRange::between(times[0], times[times.len() - 1]),
-        step,
-    };
-    pieces.map(piece).collect()
+    })
 }
 
 impl Answer {

@@ -29,6 +29,7 @@ impl Engine {
         let request = Request {
             selections: &selections,
             aggregation: None,
+            divisible: None,
             foreign: &[],
             strategy: Strategy::OneCopy,
             purpose: Purpose::Query,

@@ -8,8 +8,10 @@
 //! `docs/internals/queries.md` explains why the result is that of merging all replicas.
 mod archived;
 mod assign;
+mod batches;
 mod dispatch;
 mod jobs;
+mod moves;
 #[cfg(test)]
 mod tests;
 
@@ -23,16 +25,17 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use merge::Slices;
 use model::{
     Changes, Damage, DynSort as _, GroupContent, GroupSummary, Millis, NodeId, Outcome,
-    SummaryOptions,
+    SummaryOptions, TimeRange,
 };
 use parking_lot::Mutex;
 use proto::v1;
 use tokio::time::{Instant, timeout_at};
 
 use self::{
-    assign::{Survey, needs_exact_digests, needs_label_sets},
+    assign::{Group, Survey, needs_exact_digests, needs_label_sets},
     dispatch::dispatch,
     jobs::{Output, PinnedReplicas},
+    moves::Moves,
 };
 use super::{
     Answers, Data, DataState, Gaps, Ingesters, Purpose, ReadError, Request, Response, Retry,
@@ -115,16 +118,9 @@ impl Distribution<'_> {
             let aggregation = self.aggregation_of(selection);
             // The first side of a join takes the groups of all.
             let sides = aggregation.map_or(vec![selection], |query| query.plan.sides_of(selection));
-            let groups = Survey::groups(reports.take(&sides), aggregation.is_some(), has_answered);
-            if needs_exact_digests(&groups) {
-                return Err(Retry::DigestsDiffer.into());
-            }
-            if self.shortcuts.instances_suffice
-                && self.may_compare_label_sets(selection)
-                && needs_label_sets(&groups, self.request.selections[selection].range)
-            {
-                return Err(Retry::InstancesShared.into());
-            }
+            let mut groups =
+                Survey::groups(reports.take(&sides), aggregation.is_some(), has_answered);
+            self.check_shortcuts(selection, &groups, &answers)?;
             for group in &groups {
                 *counts.entry(group.handling).or_default() += 1;
             }
@@ -136,9 +132,23 @@ impl Distribution<'_> {
                 hedge: reports.hedge(),
                 begun,
             };
+            let selected = sides
+                .iter()
+                .map(|side| self.request.selections[*side].range);
+            let range = selected.fold(self.request.selections[selection].range, TimeRange::union);
             reads.push(async move {
+                let mut states = Vec::new();
+                if let Some(query) = aggregation {
+                    for batch in batches::take(&mut groups, range, query.plan.options.max_samples) {
+                        states.extend(
+                            Box::pin(batches::aggregate(&replicas, query, selection, batch))
+                                .await?,
+                        );
+                    }
+                }
                 let outputs = dispatch(&replicas, groups, &[]).await?.into_iter();
-                Ok(Vec::from_iter(outputs.flat_map(Output::commit)))
+                states.extend(outputs.flat_map(Output::commit));
+                Ok(states)
             });
         }
         let reads = stream::iter(reads)
@@ -158,6 +168,39 @@ impl Distribution<'_> {
         tracing::Span::current().record("groups", tracing::field::debug(&counts));
         response.explanation.groups = counts;
         Ok(response)
+    }
+
+    /// Fails if asking in another way costs less than reading the `groups` of `selection`.
+    fn check_shortcuts(
+        &self,
+        selection: usize,
+        groups: &[Group],
+        answers: &Answers<Pinned>,
+    ) -> Result<(), ReadError> {
+        let range = self.request.selections[selection].range;
+        let moves = Moves::of(groups, range, &answers.coverages);
+        // Each piece would have a warning of its own.
+        if let Some((moves, reach)) = moves
+            .as_ref()
+            .zip(self.request.divisible)
+            .filter(|_| answers.missing.is_none())
+        {
+            let pieces = moves.divide(reach);
+            if pieces.len() > 1 {
+                return Err(ReadError::Divided(pieces));
+            }
+        }
+        // Across a move, the exact digests differ, too.
+        if moves.is_none() && needs_exact_digests(groups) {
+            return Err(Retry::DigestsDiffer.into());
+        }
+        if self.shortcuts.instances_suffice
+            && self.may_compare_label_sets(selection)
+            && needs_label_sets(groups, range)
+        {
+            return Err(Retry::InstancesShared.into());
+        }
+        Ok(())
     }
 
     /// Returns the query if ingesters may aggregate a selection.

@@ -1,6 +1,6 @@
 //! Why a read has no result.
 use cluster::IngesterError;
-use model::NodeId;
+use model::{NodeId, Steps};
 
 use crate::Strategy;
 
@@ -25,6 +25,9 @@ pub(crate) enum ReadError {
     /// The read has reached its deadline.
     #[error("timeout")]
     Timeout,
+    /// Groups have moved during the steps of the query, which is much cheaper in these pieces.
+    #[error("the query should be read in pieces")]
+    Divided(Vec<Steps>),
     /// The read can succeed if it is repeated.
     #[error(transparent)]
     Retry(#[from] Retry),

@@ -27,7 +27,7 @@ use coverage::{Coverage, Lifetime};
 use model::{DynSort as _, NodeId, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use proto::v1;
-use runtime::Components;
+use runtime::{Components, Offload};
 use tokio::{sync::watch, time::Instant};
 use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
@@ -107,6 +107,10 @@ impl Ingesters {
         (cluster.version > 0)
             .then_some(cluster)
             .ok_or(ReadError::NoCluster)
+    }
+
+    pub(super) fn offload(&self) -> Offload {
+        self.components.offload
     }
 
     pub(super) fn now(&self) -> Timestamp {

@@ -12,9 +12,9 @@ use model::{
 use crate::read::explain::Handling;
 
 /// Sending a series from all replicas takes about as long as reading this many for their digests.
-const SEND_COST: u64 = 8;
+pub(super) const SEND_COST: u64 = 8;
 /// Another call to the ingesters takes about as long as reading this many series.
-const CALL_COST: u64 = 1000;
+pub(super) const CALL_COST: u64 = 1000;
 /// An ingester reads a bundle as a whole, on one thread. So the querier merges bundles of more groups, and for a longer range it first tries to
 /// tell the groups apart by their label sets.
 const MAX_BUNDLE: usize = 16;
@@ -40,9 +40,11 @@ pub(super) struct Group {
     pub(super) handling: Handling,
     /// Set if the group must be aggregated together with the others that have this value.
     bundle: Option<GroupKey>,
+    /// The same for all groups that may share series, also if no ingester can aggregate them.
+    pub(super) family: GroupKey,
     /// Whether no other group contributes to its results of the inner one of two nested aggregations.
     is_nested: bool,
-    n_series: u64,
+    pub(super) n_series: u64,
     replicas: Vec<(NodeId, Arc<GroupContent>)>,
 }
 
@@ -142,6 +144,7 @@ impl Survey {
             selection: self.selection,
             handling: Handling::Aggregated,
             bundle: None,
+            family: key,
             is_nested: false,
             n_series: 0,
             replicas: Vec::new(),
@@ -172,6 +175,7 @@ impl Survey {
             group.bundle = sharing
                 .bundle_of(group.key)
                 .or(is_join.then_some(group.key));
+            group.family = group.bundle.unwrap_or(group.key);
             group.handling = if group.handling == Handling::SmallSelection {
                 Handling::SmallSelection
             } else if group.best_replicas().is_empty() {
@@ -203,6 +207,20 @@ impl Group {
             |own: &GroupContent| self.replicas.iter().all(|(_, other)| own.includes(other));
         let best = self.replicas.iter().filter(|(_, own)| is_best(own));
         best.map(|(node, _)| *node).collect()
+    }
+
+    /// Returns the ingesters whose replica no other one includes. Of equal replicas, that is the first by `order`.
+    fn needed_replicas<K: Ord>(&self, order: impl Fn(&NodeId) -> K) -> Vec<NodeId> {
+        let is_needed = |(node, own): &&(NodeId, Arc<GroupContent>)| {
+            !self.replicas.iter().any(|(rival, other)| {
+                other.includes(own) && (order(rival) < order(node) || !own.includes(other))
+            })
+        };
+        self.replicas
+            .iter()
+            .filter(is_needed)
+            .map(|(node, _)| *node)
+            .collect()
     }
 
     /// Returns the group without the replica of `node`.
@@ -294,7 +312,7 @@ fn units(groups: Vec<Group>) -> Vec<Unit> {
     units
 }
 
-/// Assigns each group to one of its best replicas, or to all replicas if there is no best one. Ingesters get about the same number
+/// Assigns each group to one of its best replicas, or to all that add something if there is no best one. Ingesters get about the same number
 /// of series, and slow ones as few as possible.
 pub(super) fn assign(groups: Vec<Group>, is_slow: impl Fn(NodeId) -> bool) -> Vec<Job> {
     let mut units = units(groups);
@@ -313,8 +331,9 @@ pub(super) fn assign(groups: Vec<Group>, is_slow: impl Fn(NodeId) -> bool) -> Ve
         let nodes = match best.iter().copied().min_by_key(order) {
             Some(node) => vec![node],
             None => {
+                let needed = groups[0].needed_replicas(order);
                 groups[0].handling = Handling::ReplicasDiffer;
-                groups[0].replicas.iter().map(|(node, _)| *node).collect()
+                needed
             }
         };
         let is_nested =

@@ -1,8 +1,13 @@
 //! Runs jobs on the ingesters that have pinned a selection.
-use std::{collections::BTreeSet, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
 
 use cluster::{Aggregation, IngesterError, Pin, ReadBatch, ReadMode};
 use futures::TryStreamExt as _;
+use merge::Slices;
 use model::{GroupKey, NodeId};
 use promql::partial::{Partial, PartialSeries};
 use tokio::time::Instant;
@@ -51,6 +56,17 @@ impl Output {
         self.n_bytes += n_bytes;
         self.fetch.count(n_samples, n_bytes);
         self.fetch.check_limits()
+    }
+
+    /// Moves the slices to those of their selection among `sides`.
+    pub(super) fn move_slices_to(&mut self, sides: &mut BTreeMap<usize, Slices>) {
+        self.fetch
+            .n_fetched
+            .fetch_add(self.n_samples.unsigned_abs(), Ordering::Relaxed);
+        let side = sides.entry(self.selection).or_default();
+        for slice in self.batches.drain(..).flat_map(|batch| batch.slices) {
+            side.add(slice);
+        }
     }
 
     /// Makes the response part of the result: adds its slices to their selection, and returns its states.

@@ -231,6 +231,7 @@ async fn check_divided(symbol: &str, counts: fn(&Plan, usize) -> bool) -> u64 {
                 n_dispensable: 0,
                 with_running_digests: dice.percent(70),
                 with_label_sets: dice.percent(50),
+                max_samples: dice.pick(&[0, 1000, usize::MAX]),
                 text,
                 plan,
             };
@@ -389,6 +390,7 @@ async fn sum(
     let plan = &plan(text, Steps::Instant(at(0)), &QueryOptions::default());
     let (result, _) = divided(
         &Trial {
+            max_samples: usize::MAX,
             databases,
             behaviours: &behaviours,
             n_dispensable,

@@ -11,8 +11,8 @@ use std::{
 };
 
 use model::{
-    GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash, SummaryOptions,
-    TimeRange, Windows,
+    GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash, Millis,
+    SummaryOptions, TimeRange, Windows,
 };
 use roaring::RoaringBitmap;
 
@@ -25,6 +25,9 @@ use super::{
     store_reader::{ReadPurpose, StoreReader},
 };
 use crate::{db::Tsdb, error::TsdbError, pushed::digest, thin::is_exact};
+
+/// The samples of a longer range are read again after their digest, since those of all groups may not fit into memory.
+const MAX_KEPT_RANGE: Millis = Millis::from_seconds(6 * 3600);
 
 /// The series that a selection has found. Its groups can be read in any order, repeatedly and from any thread.
 ///
@@ -103,7 +106,7 @@ impl PinnedSelection {
 
     /// Returns the summary of a group, or `None` if it certainly has no selected sample.
     ///
-    /// Reads only the row headers of a scraped group. Reads the samples of a pushed group without a running digest, and keeps them for
+    /// Reads only the row headers of a scraped group. Reads the samples of a pushed group without a running digest, and keeps those of a short range for
     /// [`Self::read`].
     ///
     /// # Errors
@@ -131,12 +134,19 @@ impl PinnedSelection {
             (digest != 0).then_some(GroupContent::RunningDigest(digest))
         } else if !key.is_pushed() {
             let runs = self.intact(key, |reader| self.row_runs(key, reader))?;
-            (!runs.is_empty()).then_some(GroupContent::Rows(runs))
+            // An ingester that has got the group just after the range would keep the earlier one from standing for it.
+            let reaches = options.with_instances
+                || runs.iter().any(|run| run.is_in_range)
+                || self.intact(key, |reader| self.may_have_samples(key, reader))?;
+            (reaches && !runs.is_empty()).then_some(GroupContent::Rows(runs))
         } else if options.with_running_digests
             && let Some(digest) =
                 self.intact(key, |reader| self.stored_digest(key, &group.series, reader))?
         {
             (digest != 0).then_some(GroupContent::RunningDigest(digest))
+        } else if self.range.end() - self.range.start() > MAX_KEPT_RANGE {
+            self.read(key)?
+                .map(|slice| GroupContent::Digest(digest::of_slice(&slice)))
         } else {
             let slice = self
                 .read(key)?

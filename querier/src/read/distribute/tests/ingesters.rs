@@ -2,7 +2,7 @@
 use std::{collections::BTreeSet, num::NonZeroUsize, time::Duration};
 
 use cluster::{IngesterError, partial};
-use merge::{GroupReader, Groups, SliceVisitor, Slices};
+use merge::{GroupReader, Groups, Merged, SliceVisitor, Slices};
 use model::{GroupKey, GroupSlice, NodeId, SummaryOptions};
 use promql::{Plan, partial::Partial};
 use tsdb::{Needs, PinnedSelection, Tsdb};
@@ -11,7 +11,8 @@ use crate::{
     read::Data,
     read::ReadError,
     read::distribute::{
-        assign::{Job, Survey},
+        assign::{Group, Job, Survey},
+        batches,
         dispatch::{Replicas, dispatch},
     },
 };
@@ -34,6 +35,8 @@ pub(super) struct Trial<'a> {
     pub(super) n_dispensable: usize,
     pub(super) with_running_digests: bool,
     pub(super) with_label_sets: bool,
+    /// The limit from which the size of batches follows.
+    pub(super) max_samples: usize,
     pub(super) text: &'a str,
     pub(super) plan: &'a Plan,
 }
@@ -100,7 +103,18 @@ impl Trial<'_> {
                 vec![index]
             };
             let sides = sides.into_iter().filter_map(|side| surveys[side].take());
-            let groups = Survey::groups(sides.collect(), is_aggregated(index), |_| true);
+            let mut groups = Survey::groups(sides.collect(), is_aggregated(index), |_| true);
+            if is_aggregated(index) {
+                for batch in batches::take(
+                    &mut groups,
+                    self.plan.selections[index].range,
+                    self.max_samples,
+                ) {
+                    for (cut, partial) in replicas.aggregate(index, batch).await? {
+                        data.partials.entry(cut).or_default().push(partial);
+                    }
+                }
+            }
             for (side, read, partials) in dispatch(&replicas, groups, &[]).await? {
                 for slice in read {
                     data.slices[side].add(slice);
@@ -111,6 +125,28 @@ impl Trial<'_> {
             }
         }
         Ok(data)
+    }
+}
+
+impl Pins<'_> {
+    async fn aggregate(
+        &self,
+        index: usize,
+        batch: Vec<Group>,
+    ) -> Result<Vec<(usize, Partial)>, ReadError> {
+        let (plan, outputs) = (self.trial.plan, dispatch(self, batch, &[]).await?);
+        let merged = |side: usize| {
+            let mut slices = Slices::default();
+            for (_, read, _) in outputs.iter().filter(|(other, ..)| *other == side) {
+                for slice in read {
+                    slices.add(slice.clone());
+                }
+            }
+            (side, Merged::new(slices, plan.selections[side].range))
+        };
+        let sides = plan.sides_of(index).into_iter().map(merged).collect();
+        batches::evaluate(plan, index, &sides, &|_| Ok(()))
+            .map_err(|error| IngesterError::Rejected(error.to_string()).into())
     }
 }
 
