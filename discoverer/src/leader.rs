@@ -15,7 +15,7 @@ use crate::{
     generated::{self, Generator},
     lease::LeaseTable,
     raft::{Group, Leadership, WriteError},
-    reconcile::{member_state_commands, shard_map_command, topology_to_place},
+    reconcile::{MapDelay, member_state_commands, shard_map_command, topology_to_place},
     state::{Command, Outcome, State},
     targets::Targets,
     zones::NodeZones,
@@ -112,6 +112,7 @@ impl Leader {
         let mut tick = tokio::time::interval(TICK);
         tick.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut placed: Option<(Topology, u64)> = None;
+        let (mut delay, began) = (MapDelay::default(), Instant::now());
         let (mut last_balance_check, mut n_unbalanced) = (Instant::now(), 0);
         loop {
             tick.tick().await;
@@ -139,6 +140,13 @@ impl Leader {
                 .as_ref()
                 .is_some_and(|(placed, epoch)| *placed == topology && *epoch == state.epoch());
             if !is_placed {
+                placed = None;
+                let is_any_down = state
+                    .ingesters()
+                    .any(|(_, member)| member.away_since().is_some());
+                if !delay.is_over(&topology, is_any_down, began.elapsed()) {
+                    continue;
+                }
                 let epoch = self.place(state, topology.clone()).await?;
                 placed = epoch.map(|epoch| (topology, epoch));
             } else if last_balance_check.elapsed() >= BALANCE_INTERVAL {

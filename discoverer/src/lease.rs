@@ -57,6 +57,8 @@ pub struct Load {
     pub usage: Option<proto::v1::Usage>,
     /// Whether its release knows the teams file.
     pub knows_teams: bool,
+    /// Whether it knows shard maps with few neighbours.
+    pub knows_neighbours: bool,
     /// The active series of each team, in the shards of which it is the first healthy replica.
     pub team_series: HashMap<String, u64>,
     /// The active series of the teams with a limit, in all its groups.
@@ -149,6 +151,11 @@ impl Leases {
     /// Returns true if `node` has reported that its release knows the teams file.
     pub fn knows_teams(&self, node: NodeId) -> bool {
         (self.by_node.get(&node)).is_some_and(|lease| lease.load.knows_teams)
+    }
+
+    /// Returns whether the release of `node` knows shard maps with few neighbours. `None` if it has not reported to this leader.
+    pub fn knows_neighbours(&self, node: NodeId) -> Option<bool> {
+        Some(self.by_node.get(&node)?.load.knows_neighbours)
     }
 
     /// Returns the number of series of each shard: the largest number that one of its replicas reported.

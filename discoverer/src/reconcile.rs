@@ -58,7 +58,13 @@ pub fn topology_to_place(state: &State, leases: &Leases, now: Duration) -> Optio
     let is_unknown = state.ingesters().any(|(node, member)| {
         member.away_since().is_none() && leases.status(node, now) == LeaseStatus::Unknown
     });
-    let topology = state.topology(|node| leases.absence(node, now))?;
+    let mut topology = state.topology(|node| leases.absence(node, now))?;
+    // A member that has not reported changes nothing.
+    let has_few = state.map().has_few_neighbours();
+    if !(state.members.keys()).all(|node| leases.knows_neighbours(*node).unwrap_or(has_few)) {
+        topology = topology.with_earlier_release();
+    }
+
     let copies = state.replication.map_or(1, ReplicationFactor::get);
     let lacks_replicas = topology.members().len() < copies && now < FIRST_MAP_WAIT;
     // A first map would begin another cluster, which refuses the ingesters that offer their state.
@@ -67,6 +73,42 @@ pub fn topology_to_place(state: &State, leases: &Leases, now: Duration) -> Optio
         .is_some_and(|(first, _)| now < first + FIRST_MAP_WAIT);
     let waits = state.epoch() == 0 && (lacks_replicas || is_restoring);
     (!is_unknown && !waits && !topology.members().is_empty()).then_some(topology)
+}
+
+/// A large cluster gets its next map when its members have not changed for this long, since each map goes to each member.
+const QUIET_TIME: Duration = Duration::from_secs(3);
+/// It gets the map after this long at the latest.
+const MAX_MAP_WAIT: Duration = Duration::from_secs(30);
+/// The least time between two maps while an ingester is down. Handovers then need the owner that has stayed, which the next map may move.
+const HANDOVER_TIME: Duration = Duration::from_secs(20);
+
+/// Delays maps with few neighbours, so that ingesters which come or go together are placed together.
+#[derive(Debug, Default)]
+pub(crate) struct MapDelay {
+    /// The topology that waits, and since when it has not changed.
+    waiting: Option<(Topology, Duration)>,
+    /// Since when any has waited.
+    since: Option<Duration>,
+}
+
+impl MapDelay {
+    /// Returns true if `topology`, which is not placed yet, should be placed at `now`. Must be called with each tick until then.
+    pub(crate) fn is_over(
+        &mut self,
+        topology: &Topology,
+        is_any_down: bool,
+        now: Duration,
+    ) -> bool {
+        self.waiting.take_if(|(waiting, _)| waiting != topology);
+        let (_, changed) = self.waiting.get_or_insert_with(|| (topology.clone(), now));
+        let waited = now.saturating_sub(*self.since.get_or_insert(now));
+        let is_quiet = now >= *changed + QUIET_TIME && (!is_any_down || waited >= HANDOVER_TIME);
+        let is_over = !topology.has_few_neighbours() || is_quiet || waited >= MAX_MAP_WAIT;
+        if is_over {
+            *self = Self::default();
+        }
+        is_over
+    }
 }
 
 /// Returns the command that sets the shard map of `topology`. `None` if the current map is right.
@@ -120,6 +162,34 @@ mod tests {
         let at = Timestamp::from_millis(at_seconds * 1000);
         let commands = member_state_commands(state, leases, at, Duration::from_secs(now));
         expected.assert_eq(&format!("{commands:?}"));
+    }
+
+    #[test]
+    fn a_large_cluster_gets_its_map_when_joins_pause() {
+        let placed_at = |n_members: fn(u32) -> u32, is_any_down| {
+            let mut delay = MapDelay::default();
+            (0..60).find(|second| {
+                let member = |node| hashring::Member {
+                    node: NodeId(node),
+                    zone: String::new(),
+                    health: hashring::Health::Active,
+                    weight: 1.try_into().unwrap(),
+                };
+                let topology = Topology::new(
+                    ReplicationFactor::new(2).unwrap(),
+                    (0..n_members(*second)).map(member),
+                );
+                delay.is_over(
+                    &topology,
+                    is_any_down,
+                    Duration::from_secs((*second).into()),
+                )
+            })
+        };
+        assert_eq!(placed_at(|_| 5, false), Some(0));
+        assert_eq!(placed_at(|second| 6 + second.min(4), false), Some(7));
+        assert_eq!(placed_at(|second| 6 + second, false), Some(30));
+        assert_eq!(placed_at(|_| 6, true), Some(20));
     }
 
     #[test]

@@ -9,12 +9,14 @@
 //! ```
 //! Numbers are little endian. Owners are indexes into the members, of one byte for up to 256 members and of two bytes
 //! otherwise. In maps of earlier builds, the number after `n_members` counts pairs of shard (u16) and member index at
-//! the end, which are ignored.
+//! the end, which are ignored. A single such pair with the last shard marks a map with few neighbours, so that earlier releases read it, too.
 use model::{N_SHARDS, NodeId};
 
 use crate::ShardMap;
 
 const VERSION: u8 = 1;
+/// The shard of the mark of [`ShardMap::has_few_neighbours`].
+const MARK: [u8; 2] = [0xff; 2];
 
 /// The bytes are not a valid shard map.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -31,7 +33,7 @@ impl ShardMap {
     pub fn encode(&self) -> Vec<u8> {
         let mut dst = vec![VERSION, self.n_replicas as u8];
         dst.extend((self.members.len() as u16).to_le_bytes());
-        dst.extend(0_u32.to_le_bytes());
+        dst.extend(u32::from(self.has_few_neighbours).to_le_bytes());
         for member in &self.members {
             dst.extend(member.0.to_le_bytes());
         }
@@ -42,6 +44,10 @@ impl ShardMap {
             } else {
                 dst.push(idx as u8);
             }
+        }
+        if self.has_few_neighbours {
+            dst.extend(MARK);
+            dst.resize(dst.len() + 1 + usize::from(wide), 0);
         }
         dst
     }
@@ -73,8 +79,9 @@ impl ShardMap {
         for _ in 0..n_replicas * N_SHARDS {
             owners.push(reader.index(n_members)?);
         }
+        let mut has_few_neighbours = n_ignored == 1 && n_replicas == 2;
         for _ in 0..n_ignored {
-            reader.take::<2>()?;
+            has_few_neighbours &= reader.take()? == MARK;
             reader.index(n_members)?;
         }
         if reader.offset != reader.src.len() {
@@ -84,6 +91,7 @@ impl ShardMap {
             members,
             n_replicas,
             owners,
+            has_few_neighbours,
         })
     }
 }

@@ -15,9 +15,13 @@
 //! [`place`] changes as little as possible. A member that joins takes over pairs, and a member that leaves hands over
 //! its own; no other pair moves. An unhealthy member remains an owner, and the map does not change. Meanwhile stand-ins
 //! store the new rows of its shards: see [`Replicas`].
+//!
+//! With two copies and more than five members, each member shares shards with only a few others, at the price of some more moves: see [`pairs`].
 
 mod codec;
 mod map;
+mod neighbours;
+mod pairs;
 mod place;
 mod rebalance;
 mod replicas;

@@ -9,6 +9,7 @@ pub struct ShardMap {
     pub(crate) n_replicas: usize,
     /// `n_replicas` indexes into `members` for each shard.
     pub(crate) owners: Vec<u16>,
+    pub(crate) has_few_neighbours: bool,
 }
 
 /// A change of the owner of a shard at one rank.
@@ -31,6 +32,7 @@ impl ShardMap {
             members: Vec::new(),
             n_replicas: 0,
             owners: Vec::new(),
+            has_few_neighbours: false,
         }
     }
 
@@ -42,6 +44,12 @@ impl ShardMap {
     /// Returns the number of owners of each shard.
     pub fn n_replicas(&self) -> usize {
         self.n_replicas
+    }
+
+    /// Returns true if each member shares shards with only a few others, which stand-ins and relays prefer. Releases up to 0.3.0 read
+    /// such a map, but would find other stand-ins.
+    pub fn has_few_neighbours(&self) -> bool {
+        self.has_few_neighbours
     }
 
     /// Returns the owners of `shard`, sorted by rank.
@@ -65,6 +73,7 @@ impl ShardMap {
         Self {
             owners: owners.collect(),
             n_replicas: self.n_replicas,
+            has_few_neighbours: self.has_few_neighbours,
             members,
         }
     }

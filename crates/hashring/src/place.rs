@@ -12,6 +12,9 @@ use crate::{Health, ShardMap, Topology, ring::Ring, share::shares};
 /// The function is idempotent. Each shard has [`Topology::n_replicas`] distinct owners, in different zones if there are
 /// enough of them.
 pub fn place(topology: &Topology, previous: &ShardMap) -> ShardMap {
+    if topology.has_few_neighbours() {
+        return crate::pairs::place(topology, previous);
+    }
     let mut placement = Placement::from_previous(topology, previous);
     placement.add_new_members();
     placement.vacate_crowded_zones();
@@ -212,6 +215,7 @@ impl<'p> Placement<'p> {
         ShardMap {
             members: self.topology.members().iter().map(|m| m.node).collect(),
             n_replicas: self.n_replicas,
+            has_few_neighbours: self.topology.has_few_neighbours(),
             owners: self
                 .owners
                 .iter()

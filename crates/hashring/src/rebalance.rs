@@ -3,12 +3,14 @@ use std::cmp::Reverse;
 
 use model::{N_SHARDS, Shard};
 
-use crate::{ShardMap, Topology, place::Placement};
+use crate::{ShardMap, Topology, neighbours::Neighbours, place::Placement};
 
 /// The maximum percentage of all pairs of shard and rank that move at a time.
 const MAX_MOVED_PERCENT: usize = 1;
 /// A member is overloaded if its load exceeds this percentage of its share.
 const OVERLOAD_PERCENT: u64 = 125;
+/// A neighbour receives shards up to this percentage of its share, and any other member up to its share.
+const NEIGHBOUR_PERCENT: u64 = 110;
 
 /// Returns a map in which overloaded members have handed some of their shards to the members with the most capacity.
 ///
@@ -34,6 +36,7 @@ pub fn rebalance(topology: &Topology, map: &ShardMap, load: &[u64]) -> ShardMap 
     pairs.retain(|(shard, _)| load[shard.index()] > 0);
     pairs.sort_by_key(|(shard, _)| Reverse(load[shard.index()]));
     let mut remaining_moves = n_replicas * N_SHARDS * MAX_MOVED_PERCENT / 100;
+    let neighbours = Neighbours::new(map);
     for (shard, rank) in pairs {
         let shard_load = load[shard.index()];
         let Some(owner) = placement.owner(shard, rank) else {
@@ -42,13 +45,28 @@ pub fn rebalance(topology: &Topology, map: &ShardMap, load: &[u64]) -> ShardMap 
         if remaining_moves == 0 || loads[owner] * 100 <= fair_loads[owner] * OVERLOAD_PERCENT {
             continue;
         }
+        let node = |member: usize| topology.members()[member].node;
+        let partners = (0..n_replicas)
+            .filter(|other| *other != rank)
+            .filter_map(|other| placement.owner(shard, other));
+        let near = Vec::from_iter(neighbours.of(partners.map(node)));
         let receiver = (placement.ring.candidates(shard, rank))
             .filter(|&c| {
+                let percent = if near.contains(&node(c)) {
+                    NEIGHBOUR_PERCENT
+                } else {
+                    100
+                };
                 placement.is_active(c)
-                    && loads[c] + shard_load <= fair_loads[c]
+                    && (loads[c] + shard_load) * 100 <= fair_loads[c] * percent
                     && placement.fits(shard, rank, c)
             })
-            .max_by_key(|&c| fair_loads[c] - loads[c]);
+            .max_by_key(|&c| {
+                (
+                    near.contains(&node(c)),
+                    fair_loads[c].cast_signed() - loads[c].cast_signed(),
+                )
+            });
         if let Some(receiver) = receiver {
             placement.set(shard, rank, receiver);
             loads[owner] -= shard_load;

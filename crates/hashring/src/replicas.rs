@@ -1,13 +1,13 @@
 //! The members that store new rows of each shard.
-use std::{collections::BTreeSet, sync::Arc};
+use std::{cell::LazyCell, collections::BTreeSet, sync::Arc};
 
 use model::{NodeId, Shard};
 
-use crate::{Health, Member, ShardMap, ring::Ring, scrapers::Zones};
+use crate::{Health, Member, ShardMap, neighbours::Neighbours, ring::Ring, scrapers::Zones};
 
 /// The replicas of each shard: its owners, then a stand-in for each owner that is unhealthy.
 ///
-/// A stand-in is the next active candidate on the ring, in another zone than the other replicas if there is one.
+/// A stand-in is an active neighbour of the other replica, or else the next active candidate on the ring. It is in another zone than the other replicas if there is one.
 /// Whoever knows the same map and members finds the same stand-ins, so that nobody has to announce them.
 #[derive(Clone, Debug, Default)]
 pub struct Replicas {
@@ -18,6 +18,7 @@ pub struct Replicas {
     /// Sorted by shard, then in the order of the owners.
     stand_ins: Vec<(Shard, NodeId)>,
     pub(crate) zones: Zones,
+    pub(crate) neighbours: Neighbours,
 }
 
 impl Replicas {
@@ -30,10 +31,11 @@ impl Replicas {
         let away: Vec<NodeId> = (map.members().iter().copied())
             .filter(|node| !is_healthy(node))
             .collect();
+        let neighbours = Neighbours::new(&map);
         let stand_ins = if away.is_empty() {
             Vec::new()
         } else {
-            stand_ins(&map, &members, &away)
+            stand_ins(&map, &members, &away, &neighbours)
         };
         Self {
             zones: Zones::new(&members),
@@ -41,6 +43,7 @@ impl Replicas {
             members,
             away,
             stand_ins,
+            neighbours,
         }
     }
 
@@ -89,7 +92,35 @@ impl Replicas {
 
     /// Returns the shards of which `node` is a replica.
     pub fn shards_of(&self, node: NodeId) -> impl Iterator<Item = Shard> {
-        Shard::all().filter(move |shard| self.of(*shard).any(|replica| replica == node))
+        let own = self.map.members.binary_search(&node).ok();
+        let places = self
+            .map
+            .owners
+            .iter()
+            .enumerate()
+            .filter(|(_, index)| Some(usize::from(**index)) == own);
+        let owned = places.map(|(place, _)| Shard((place / self.map.n_replicas) as u16));
+        let standing_in = self.stand_ins.iter().filter(|(_, other)| *other == node);
+        let mut shards = Vec::from_iter(owned.chain(standing_in.map(|(shard, _)| *shard)));
+        shards.sort();
+        shards.into_iter()
+    }
+
+    /// Returns true if all members are active and own shards.
+    pub fn is_settled(&self) -> bool {
+        self.members.len() == self.map.members().len()
+            && self.members.iter().all(|m| m.health == Health::Active)
+    }
+
+    /// Returns a test for the shards that `node` owns or relays, or may get when one other member fails.
+    pub fn is_near(&self, node: NodeId) -> impl Fn(Shard) -> bool {
+        let near = Vec::from_iter(self.neighbours.of([node]));
+        let far_relays = self.zones.relays.get(self.zone(node));
+        move |shard| {
+            near.is_empty()
+                || self.map.owners(shard).any(|owner| near.contains(&owner))
+                || far_relays.is_some_and(|relays| relays[shard.index() % relays.len()] == node)
+        }
     }
 
     /// Returns the number of shards with fewer than `n_copies` healthy owners. Stand-ins do not count, since they lack older rows.
@@ -128,35 +159,65 @@ impl Replicas {
 }
 
 /// Returns a stand-in for each owner in `away`, as far as there are enough active members in the map.
-fn stand_ins(map: &ShardMap, members: &[Member], away: &[NodeId]) -> Vec<(Shard, NodeId)> {
-    let zone = |node: NodeId| members.iter().find(|m| m.node == node).map(|m| &*m.zone);
+fn stand_ins(
+    map: &ShardMap,
+    members: &[Member],
+    away: &[NodeId],
+    neighbours: &Neighbours,
+) -> Vec<(Shard, NodeId)> {
     let candidates: Vec<Member> = (members.iter())
         .filter(|m| m.health == Health::Active && map.members().contains(&m.node))
         .cloned()
         .collect();
-    let zones: BTreeSet<Option<&str>> = candidates.iter().map(|m| Some(&*m.zone)).collect();
-    let ring = Ring::new(&candidates);
-    let mut stand_ins = Vec::new();
-    let mut acting: Vec<(NodeId, Option<&str>)> = Vec::new();
-    for shard in Shard::all() {
-        let owners = map.owners(shard);
+    let ring = LazyCell::new(|| Ring::new(&candidates));
+
+    // Every member runs this loop for each change of any other, so it looks members up by their index in the map.
+    let places = Vec::from_iter(map.members().iter().map(|&node| {
+        let zone = members.iter().find(|m| m.node == node).map(|m| &m.zone);
+        Place {
+            node,
+            zone: members.iter().position(|m| Some(&m.zone) == zone),
+            is_away: away.contains(&node),
+            is_candidate: candidates.iter().any(|m| m.node == node),
+        }
+    }));
+    let place_of = |node: NodeId| &places[map.members().partition_point(|other| *other < node)];
+    let zones = BTreeSet::from_iter(candidates.iter().map(|m| place_of(m.node).zone));
+
+    let (mut stand_ins, mut acting) = (Vec::new(), Vec::<&Place>::new());
+    for (shard, indexes) in Shard::all().zip(map.owners.chunks_exact(map.n_replicas)) {
+        let owners = indexes.iter().map(|index| &places[usize::from(*index)]);
         acting.clear();
-        acting
-            .extend((owners.clone().filter(|n| !away.contains(n))).map(|node| (node, zone(node))));
-        for (rank, _) in owners.enumerate().filter(|(_, n)| away.contains(n)) {
-            let is_free = |zone: &Option<&str>| acting.iter().all(|(_, other)| other != zone);
+        acting.extend(owners.clone().filter(|owner| !owner.is_away));
+        for (rank, _) in owners.enumerate().filter(|(_, owner)| owner.is_away) {
+            let is_free = |zone: &Option<usize>| acting.iter().all(|other| other.zone != *zone);
             let has_free_zone = zones.iter().any(is_free);
-            let stand_in = (ring.candidates(shard, rank))
-                .map(|idx| (candidates[idx].node, Some(&*candidates[idx].zone)))
-                .find(|(node, zone)| {
-                    let is_acting = acting.iter().any(|(other, _)| other == node);
-                    !is_acting && (!has_free_zone || is_free(zone))
-                });
-            if let Some(found) = stand_in {
-                acting.push(found);
-                stand_ins.push((shard, found.0));
+            let fits = |node: NodeId| {
+                let place = place_of(node);
+                place.is_candidate
+                    && acting.iter().all(|other| other.node != node)
+                    && (!has_free_zone || is_free(&place.zone))
+            };
+            let near = neighbours.choose(shard, acting.iter().map(|place| place.node), fits);
+            let any = || {
+                ring.candidates(shard, rank)
+                    .map(|idx| candidates[idx].node)
+                    .find(|node| fits(*node))
+            };
+            if let Some(found) = near.or_else(any) {
+                acting.push(place_of(found));
+                stand_ins.push((shard, found));
             }
         }
     }
     stand_ins
+}
+
+/// What the choice of stand-ins needs to know of a member of the map.
+struct Place {
+    node: NodeId,
+    /// The same for members of one zone.
+    zone: Option<usize>,
+    is_away: bool,
+    is_candidate: bool,
 }

@@ -17,8 +17,9 @@ const N_BUCKETS: usize = 4096;
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Zones {
     by_node: BTreeMap<NodeId, String>,
+    active: BTreeSet<NodeId>,
     /// For each zone with an active member, the relay of each bucket. Empty if all members are in one zone.
-    relays: BTreeMap<String, Vec<NodeId>>,
+    pub(crate) relays: BTreeMap<String, Vec<NodeId>>,
 }
 
 impl Zones {
@@ -40,6 +41,11 @@ impl Zones {
             .filter(|zone| zones.len() > 1 && !zone.is_empty());
         Self {
             by_node: members.iter().map(|m| (m.node, m.zone.clone())).collect(),
+            active: members
+                .iter()
+                .filter(|m| m.health == Health::Active)
+                .map(|m| m.node)
+                .collect(),
             relays: named.filter_map(relays).collect(),
         }
     }
@@ -55,17 +61,25 @@ impl Replicas {
     pub fn relay(&self, shard: Shard, zone: &str) -> Option<NodeId> {
         let relay = self.zones.relays.get(zone)?[shard.index() % N_BUCKETS];
         let has_replica = self.healthy(shard).any(|node| self.zone(node) == zone);
-        (!has_replica).then_some(relay)
+        let fits = |node| self.zone(node) == zone && self.zones.active.contains(&node);
+        (!has_replica).then(|| {
+            self.neighbours
+                .choose(shard, self.map().owners(shard), fits)
+                .unwrap_or(relay)
+        })
     }
 
     /// Returns the shards for which `node` is the relay of its zone.
     pub fn relayed_by(&self, node: NodeId) -> impl Iterator<Item = Shard> {
-        let zone = self.zone(node);
-        let relays = self.zones.relays.get(zone).into_iter();
-        let candidates = relays.flat_map(|relays| Shard::all().zip(relays.iter().cycle()));
-        candidates
-            .filter(move |(shard, relay)| **relay == node && self.relay(*shard, zone).is_some())
-            .map(|(shard, _)| shard)
+        let (zone, is_near) = (self.zone(node), self.is_near(node));
+        let mut shards = Vec::new();
+        if self.zones.relays.contains_key(zone) {
+            shards.extend(
+                Shard::all()
+                    .filter(|shard| is_near(*shard) && self.relay(*shard, zone) == Some(node)),
+            );
+        }
+        shards.into_iter()
     }
 
     /// Returns the ingesters that may scrape the target `key` in `zone`. The first one does, and the others take over in this order.
@@ -80,6 +94,6 @@ impl Replicas {
     }
 }
 
-fn hash(item: u64, node: NodeId) -> u64 {
+pub(crate) fn hash(item: u64, node: NodeId) -> u64 {
     xxh3_64_with_seed(&item.to_le_bytes(), u64::from(node.0))
 }

@@ -6,7 +6,7 @@ use std::{
 };
 
 use cluster::MAX_TEAM_GROUPS;
-use model::{DynSort as _, NodeId};
+use model::{DynSort as _, GroupKey, NodeId, Shard};
 use proto::v1::TeamGroups;
 
 use super::{LeaseStatus, Leases, Load};
@@ -38,7 +38,13 @@ impl Leases {
     }
 
     /// Returns the highest number of series that an ingester with a lease has reported for each team and group.
-    pub fn team_groups(&mut self, now: Duration) -> Vec<TeamGroups> {
+    /// The groups that `node` neither has nor `may_get` are only added up.
+    pub fn team_groups(
+        &mut self,
+        node: NodeId,
+        may_get: impl Fn(Shard) -> bool,
+        now: Duration,
+    ) -> Vec<TeamGroups> {
         self.merged_groups
             .take_if(|(at, _)| now >= *at + MERGE_PAUSE);
         let loads = self
@@ -46,10 +52,38 @@ impl Leases {
             .values()
             .filter(|lease| now < lease.expires)
             .map(|lease| &lease.load);
-        self.merged_groups
-            .get_or_insert_with(|| (now, merge(loads, MAX_TEAM_GROUPS)))
-            .1
-            .clone()
+        let (_, merged) = self
+            .merged_groups
+            .get_or_insert_with(|| (now, merge(loads, MAX_TEAM_GROUPS)));
+
+        let reports = self
+            .by_node
+            .get(&node)
+            .into_iter()
+            .flat_map(|lease| &lease.load.team_groups);
+        let own = BTreeSet::from_iter(reports.flat_map(|report| &report.groups));
+        let is_listed = |group: u64| may_get(GroupKey(group).shard()) || own.contains(&group);
+        merged
+            .iter()
+            .map(|team| narrowed(team, is_listed))
+            .collect()
+    }
+}
+
+fn narrowed(team: &TeamGroups, is_listed: impl Fn(u64) -> bool) -> TeamGroups {
+    let all = team
+        .groups
+        .iter()
+        .copied()
+        .zip(team.n_series.iter().copied());
+    let (groups, n_series): (Vec<u64>, Vec<u64>) =
+        all.filter(|(group, _)| is_listed(*group)).unzip();
+    TeamGroups {
+        team: team.team.clone(),
+        limit: team.limit,
+        n_elsewhere: team.n_series.iter().sum::<u64>() - n_series.iter().sum::<u64>(),
+        groups,
+        n_series,
     }
 }
 
@@ -91,6 +125,7 @@ fn merge<'a>(loads: impl Iterator<Item = &'a Load>, mut budget: usize) -> Vec<Te
             limit: reports[0].limit,
             groups,
             n_series,
+            n_elsewhere: 0,
         })
     });
     merged.collect()
@@ -119,6 +154,31 @@ mod tests {
     }
 
     #[test]
+    fn an_ingester_gets_its_own_and_near_groups_and_the_sum_of_the_others() {
+        let mut leases = Leases::default();
+        for node in 1..=4 {
+            let report = TeamGroups {
+                groups: vec![u64::from(node) << 48],
+                n_series: vec![10_u64.pow(node)],
+                ..TeamGroups::default()
+            };
+            leases.renew(
+                NodeId(node),
+                Duration::ZERO,
+                Load {
+                    team_groups: vec![report],
+                    ..Load::default()
+                },
+            );
+        }
+        let answer = leases.team_groups(NodeId(1), |shard| shard == Shard(3), Duration::ZERO);
+        assert_eq!(
+            (&answer[0].n_series[..], answer[0].n_elsewhere),
+            (&[10, 1000][..], 10_100)
+        );
+    }
+
+    #[test]
     fn a_group_counts_once_and_the_fullest_teams_come_first() {
         let report = |team: &str, counts: &[(u64, u64)]| {
             let (groups, n_series) = counts.iter().copied().unzip();
@@ -127,6 +187,7 @@ mod tests {
                 limit: 100,
                 groups,
                 n_series,
+                n_elsewhere: 0,
             }
         };
         let (bank, shop) = (

@@ -64,6 +64,7 @@ impl Service {
         }
         let load = Load {
             knows_teams: request.knows_teams,
+            knows_neighbours: request.knows_neighbours,
             ..Load::default()
         };
         let state = self.group.current();
@@ -111,6 +112,7 @@ impl Service {
             retention: request.retention_millis.map(Millis::new),
             usage: request.usage.clone(),
             knows_teams: request.knows_teams,
+            knows_neighbours: request.knows_neighbours,
             team_series: request.team_series.clone(),
             team_groups: request.team_groups.clone(),
             aside: request.aside.clone(),
@@ -150,12 +152,16 @@ impl Service {
         let others = state.ingesters().map(|(other, _)| other);
         let others = others.filter(|other| *other != node);
         let team_series = (state.has_teams()).then(|| {
+            let replicas = self.streams.replicas(&state);
+            // Before and during a change, any shard may come to this ingester.
+            let is_settled = replicas.is_settled();
+            let is_near = replicas.is_near(node);
             self.leases.with(|leases, now| {
                 let is_ingester = member.is_some_and(|member| member.role == Role::Ingester);
                 Some(v1::TeamSeries {
                     by_team: leases.team_series(others, now)?,
                     groups: if is_ingester {
-                        leases.team_groups(now)
+                        leases.team_groups(node, |shard| !is_settled || is_near(shard), now)
                     } else {
                         Vec::new()
                     },

@@ -28,6 +28,8 @@ pub(crate) enum Demand {
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Heard {
     pub(super) by_group: ByGroup,
+    /// The series of the groups that `by_group` leaves out.
+    pub(super) n_elsewhere: u64,
     /// In place of the groups: the series of which other ingesters are the first replicas.
     pub(super) n_of_others: u64,
 }
@@ -111,6 +113,7 @@ impl Account {
             .map(|(group, n)| n.saturating_sub(n_in(&self.own, *group)));
         self.total = self.own.values().sum::<u64>()
             + beyond_own.sum::<u64>()
+            + self.heard.n_elsewhere
             + self.heard.n_of_others.saturating_sub(self.n_copies);
     }
 }
@@ -132,6 +135,7 @@ mod tests {
         account.set_heard(Heard {
             by_group: heard.iter().copied().collect(),
             n_of_others: 0,
+            n_elsewhere: 0,
         });
         account
     }

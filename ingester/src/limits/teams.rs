@@ -206,6 +206,7 @@ impl TeamLimiter {
                 &one.team,
                 Heard {
                     by_group,
+                    n_elsewhere: one.n_elsewhere,
                     n_of_others: 0,
                 },
             );
@@ -233,6 +234,7 @@ impl TeamLimiter {
             budget = budget.checked_sub(account.own().len())?;
             let (groups, n_series) = account.own().iter().map(|(group, n)| (group.0, *n)).unzip();
             Some(v1::TeamGroups {
+                n_elsewhere: 0,
                 team: team.clone(),
                 limit,
                 groups,

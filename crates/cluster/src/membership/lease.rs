@@ -145,6 +145,7 @@ impl Holder {
                 is_rejoin: self.node.borrow().is_some(),
                 seen: Some(self.seen()),
                 knows_teams: true,
+                knows_neighbours: true,
             };
             let joined = self.discoverers.on_leader(|mut client| {
                 let request = request.clone();
@@ -203,6 +204,7 @@ impl Holder {
             usage: Some(usage),
             time_millis: None,
             knows_teams: true,
+            knows_neighbours: true,
             team_series: load.team_series,
             team_groups: load.team_groups,
             aside: load.aside,

@@ -1,3 +1,4 @@
 //! Placement of shards and their replicas.
+mod neighbours;
 mod place;
 mod replicas;

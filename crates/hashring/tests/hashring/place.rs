@@ -196,7 +196,7 @@ struct Cluster {
 
 impl Cluster {
     fn topology(&self) -> Topology {
-        topology(self.copies, self.members.iter().cloned())
+        topology(self.copies, self.members.iter().cloned()).with_earlier_release()
     }
 }
 
