@@ -542,8 +542,12 @@ class Cluster:
         clock, patience = self.now + member.skew, END if MUTATION == "always-wait" else CONNECT
         flights = member.flights.items()
         claimed = {target for (target, slot), (*_, delay, is_connected) in flights if is_connected or clock < slot + delay + patience}
+        # A peer hears only of the slots that it may wait for, from before they are due by its clock until they have passed.
+        near = {target for target, _ in (*member.flights, *member.waiting, *rows)}
+        near |= {t for t in (*member.targets, *member.relayed) if (t - clock) % INTERVAL <= SKEW + 1}
         for peer in self.reachable(member):
-            peer.progress[member.number] = self.now, clock, claimed
+            if any(peer.number in member.state.receivers(shard_of(t)) and peer.number not in member.ahead(t) for t in near):
+                peer.progress[member.number] = self.now, clock, claimed
             for key, row in rows.items():
                 is_open = key in peer.waiting or key in peer.flights or key[1] > peer.last_tick or key in peer.disk.rows
                 is_sent = peer.number in member.state.receivers(shard_of(key[0]))

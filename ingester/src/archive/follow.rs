@@ -21,6 +21,8 @@ use super::{Activity, Archive, deletions::repeat_missed, policy::PolicyKeeper, s
 pub(super) const LISTING_INTERVALS: u32 = 2;
 /// After this many intervals, jobs try again to read an input that has failed.
 const UNREADABLE_INTERVALS: u32 = 60;
+/// While nothing is due, the pause between two rounds has one interval for this many ingesters.
+const INGESTERS_PER_INTERVAL: usize = 10;
 /// How often the first round looks at an empty bucket, while other ingesters may be starting or founding the archive.
 const FIRST_ATTEMPTS: usize = 4;
 const ATTEMPT_PAUSE: Duration = Duration::from_millis(500);
@@ -91,8 +93,33 @@ impl Archive {
                 }
             }
             let _ = self.has_looked.set(());
-            let _ = timeout(self.settings.interval, self.hurry.notified()).await;
+            self.pause().await;
         }
+    }
+
+    /// Waits for the next round. Each lists the bucket and asks all ingesters, so a large cluster has fewer while nothing is due.
+    async fn pause(&self) {
+        let n_ingesters = self.cluster().members_of(Role::Ingester).count();
+        let mut n_intervals = n_ingesters.div_ceil(INGESTERS_PER_INTERVAL);
+        while timeout(self.settings.interval, self.hurry.notified())
+            .await
+            .is_err()
+            && n_intervals > 1
+            && self.is_idle().await
+        {
+            n_intervals -= 1;
+        }
+    }
+
+    /// Returns true if the last round has left nothing to do for this ingester. The first one cleans the bucket and stores the policy.
+    async fn is_idle(&self) -> bool {
+        let last_deletion = self.cluster().last_deletion;
+        let is_done = |last: &Situation| {
+            last.cluster.last_deletion == last_deletion
+                && last.packers().min() != Some(self.node.id())
+        };
+        let is_done = self.situation.borrow().as_deref().is_some_and(is_done);
+        is_done && self.errors.lock().is_empty() && self.pending_spans().await.is_empty()
     }
 
     fn is_member(&self) -> bool {

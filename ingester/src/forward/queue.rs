@@ -11,7 +11,7 @@ use std::sync::{Arc, Weak};
 
 use coverage::{Coverage, ShardSet};
 use foldhash::HashSet;
-use model::{GroupKey, Timestamp};
+use model::{GroupKey, Millis, Timestamp};
 use parking_lot::{Mutex, MutexGuard};
 use prost::Message as _;
 use proto::v1;
@@ -19,6 +19,7 @@ use runtime::Chain;
 use store::{Batch, Store, StoreError};
 use tokio::sync::{Notify, Semaphore};
 use tracing::warn;
+use xxhash_rust::xxh3::xxh3_64_with_seed;
 
 pub(super) use self::fitness::PROBE_LIMIT;
 use self::{
@@ -28,6 +29,9 @@ use self::{
 };
 use super::decide::{HEAD_START, Position, State, next_page};
 use crate::{node::Node, storage::Storage, targets::Targets};
+
+/// The reported part of the coverage begins at a multiple of this time, so that it mostly stays the same.
+const REPORTED_STEP: Millis = Millis::from_seconds(600);
 
 /// The target and slot of a row that waits until this value is dropped, since its overflow has earlier samples of its series.
 pub(crate) type HeldRow = Arc<(GroupKey, Timestamp)>;
@@ -140,19 +144,55 @@ impl Queue {
         Some(())
     }
 
+    /// Returns the position, as other ingesters are told it.
+    pub(super) fn position_message(&self, is_brief: bool) -> v1::QueuePosition {
+        let state = self.state();
+        if is_brief {
+            state
+                .position
+                .brief(&state.holding.claimed())
+                .message(&self.name)
+        } else {
+            state.position.message(&self.name)
+        }
+    }
+
     /// Returns the position, and what this ingester has of the unsent time.
-    pub(super) fn report(&self) -> v1::ExchangeResponse {
+    pub(super) fn report(&self, inquiry: &v1::Inquiry) -> v1::ExchangeResponse {
         let now = self.host.node.now();
-        let position = self.state().position.clone();
-        let unsent = position.first_unsent()..Timestamp::MAX;
-        let part = |all: &Coverage| (&all.part(&ShardSet::ALL, unsent.clone())).into();
+        let position = Some(self.position_message(inquiry.is_brief));
+        let start = self.state().position.first_unsent().floor(REPORTED_STEP);
+        let part = |all: &Coverage| (&all.part(&ShardSet::ALL, start..Timestamp::MAX)).into();
+
         let mut tracker = self.host.storage.coverage();
+        let (version, current) = tracker.current(now);
+        let coverage_digest = xxh3_64_with_seed(&start.as_millis().to_le_bytes(), version);
+        let coverage = if coverage_digest == inquiry.coverage_digest {
+            v1::Coverage {
+                watermark_millis: current.watermark.as_millis(),
+                ..Default::default()
+            }
+        } else {
+            part(&current)
+        };
+        let (unconfirmed, version) = (
+            tracker.unconfirmed(now).map(part),
+            tracker.known().cluster_version,
+        );
+        drop(tracker);
+
         v1::ExchangeResponse {
-            position: Some(position.message(&self.name)),
-            coverage: Some(part(&tracker.current(now).1)),
-            unconfirmed: tracker.unconfirmed(now).map(part),
-            version: tracker.known().cluster_version,
+            position,
+            coverage: Some(coverage),
+            coverage_digest,
+            unconfirmed,
+            version,
             is_aside: self.fitness.is_aside(),
+            // The origins come last, so that they include those of all rows up to the watermark.
+            origins: inquiry
+                .origins
+                .as_ref()
+                .and_then(|request| self.origins(request)),
         }
     }
 

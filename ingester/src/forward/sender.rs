@@ -99,12 +99,14 @@ async fn send_next(endpoint: &Arc<Endpoint>, view: &mut View, pace: &mut Pace) -
     let queue = &endpoint.queue;
     let peers = Peers(queue);
     let Some(plan) = plan(endpoint, view).await else {
+        view.is_steady = false;
         peers.keep(&ShardSet::EMPTY, view).await;
         return RETRY;
     };
     let (held, has_let_go) = peers.keep(&plan.turn, view).await;
     queue.offload(move |queue| queue.expire(plan.first)).await;
     let wanted = plan.turn.difference(&held);
+    view.is_steady = wanted.is_empty() && !has_let_go && !view.may_lack_progress;
     if view.allows_takeover && !wanted.is_empty() && peers.take_over(&wanted, view).await {
         *pace = Pace::default();
         // Their last holder may have advanced the position since the exchange.

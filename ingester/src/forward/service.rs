@@ -45,7 +45,7 @@ impl forwarding_server::Forwarding for Service {
                 .merge(&message)
                 .ok_or(WireError::Missing("a position"))?;
             queue.fitness.record_call();
-            Ok(queue.report())
+            Ok(queue.report(&message.inquiry.unwrap_or_default()))
         };
         self.answer(request, |message| &message.name, work).await
     }

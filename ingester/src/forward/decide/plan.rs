@@ -64,6 +64,9 @@ impl Plan {
         nodes.retain(|node| *node != view.me && view.origins.contains_key(node));
         nodes.insert(0, view.me);
         for sources in nodes.chunks(1).chain([&nodes[..]]) {
+            if left.is_empty() {
+                break;
+            }
             let lacking = view.lacking(sources).intersection(&unsent);
             let mut shards = left.clone();
             if sources != nodes {

@@ -175,6 +175,20 @@ impl Position {
         starts.fold(position - MARK_LIFETIME, Timestamp::min)
     }
 
+    /// Returns the position without notes, and without the progress of other shards than `held` beyond that of the slowest.
+    pub(crate) fn brief(&self, held: &ShardSet) -> Self {
+        let mut sent = self.sent.clone();
+        sent.remove(
+            &ShardSet::ALL.difference(held),
+            self.first_unsent()..Timestamp::MAX,
+        );
+        Self {
+            sent,
+            late: BTreeMap::new(),
+            ..*self
+        }
+    }
+
     pub(crate) fn message(&self, name: &str) -> v1::QueuePosition {
         let notes = (self.late.iter()).flat_map(|(group, all)| std::iter::repeat(group).zip(all));
         let late = notes.map(|(group, late)| v1::LateSamples {
@@ -188,6 +202,7 @@ impl Position {
             sent: self.sent.encode(),
             late: late.collect(),
             repeated: self.repeated.map(Into::into),
+            inquiry: None,
         }
     }
 

@@ -24,7 +24,8 @@ impl View {
             self.origins.contains_key(node).then_some(*node)
         };
         let shards = |all: &[Bundle]| all.iter().flatten().map(|one| one.shard()).collect();
-        let mut bundles = bundles(self.origins.values().flat_map(|one| &one.groups));
+        let origins = self.origins.values().flat_map(|one| &one.groups);
+        let mut bundles = self.bundles.get_or_init(|| bundles(origins)).clone();
         for bundle in &mut bundles {
             bundle.retain(|member| holder(member).is_some());
         }

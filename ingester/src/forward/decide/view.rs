@@ -1,10 +1,18 @@
 //! What an ingester knows of the others before a round, from their reports.
-use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Instant};
+use std::{
+    collections::BTreeMap,
+    mem::take,
+    ops::Range,
+    sync::{Arc, OnceLock},
+    time::Instant,
+};
 
 use coverage::{Coverage, Lifetime, ShardSet};
 use hashring::Replicas;
 use model::{Millis, NodeId, Shard, Timestamp};
 use proto::v1;
+
+use super::Bundle;
 
 /// How long the shards of a member that has a lease but does not answer stay with it, since it may still be sending.
 const TAKEOVER_DELAY: Millis = Millis::from_seconds(15);
@@ -34,9 +42,26 @@ pub(crate) struct View {
     /// Whether later rows go ahead of those that only silent ingesters may have.
     pub(super) skips_silent: bool,
     pub(crate) allows_takeover: bool,
+    /// Whether a silent ingester may have progress that only some of the others have heard of.
+    pub(crate) may_lack_progress: bool,
+    /// Whether that was not so in the last round, and no shard has come or gone. Each holder then tells only its own progress.
+    pub(crate) is_steady: bool,
+    /// Identifies each of `answers` to the ingester that has sent it.
+    pub(super) coverage_digests: BTreeMap<NodeId, u64>,
+    /// The bundles that follow from `origins`, once they were needed.
+    pub(super) bundles: OnceLock<Vec<Bundle>>,
 }
 
 impl View {
+    /// Returns the digest of the last coverage of `node`, or 0.
+    pub(crate) fn coverage_digest(&self, node: NodeId) -> u64 {
+        self.coverage_digests.get(&node).copied().unwrap_or(0)
+    }
+
+    fn origin_digests(&self) -> Vec<u64> {
+        self.origins.values().map(|one| one.digest).collect()
+    }
+
     /// Takes the `reports` of this ingester and of those `others` that have answered.
     pub(crate) fn update(
         &mut self,
@@ -53,8 +78,10 @@ impl View {
         let mut all = replicas.healthy_members().chain(reports.keys().copied());
         let is_frozen =
             state_of(self.me).is_some_and(|own| all.all(|one| state_of(one) == Some(own)));
+
+        let origin_digests = self.origin_digests();
         (self.origins).retain(|node, _| others.contains(node) || reports.contains_key(node));
-        self.answers.clear();
+        let (mut answers, digests) = (take(&mut self.answers), take(&mut self.coverage_digests));
         self.aside.clear();
         for (node, (report, origins)) in reports {
             self.aside.extend(report.is_aside.then_some(node));
@@ -63,17 +90,42 @@ impl View {
                 let known = known.filter(|known| known.digest == new.digest);
                 self.origins.insert(node, known.unwrap_or(new));
             }
-            let message = report.unconfirmed.filter(|_| is_frozen).or(report.coverage);
-            if let Some(Ok(coverage)) = message.map(Coverage::try_from) {
-                self.answers.insert(node, coverage);
+            let (message, digest) = match report.unconfirmed.filter(|_| is_frozen) {
+                Some(unconfirmed) => (unconfirmed, 0),
+                None => (report.coverage.unwrap_or_default(), report.coverage_digest),
+            };
+            let watermark = Timestamp::from_millis(message.watermark_millis);
+            let known = answers
+                .remove(&node)
+                .filter(|_| digest != 0 && digests.get(&node) == Some(&digest));
+            if let Some(coverage) = known.or_else(|| message.try_into().ok()) {
+                self.answers.insert(
+                    node,
+                    Coverage {
+                        watermark,
+                        ..coverage
+                    },
+                );
+                self.coverage_digests.insert(node, digest);
             }
         }
+        if self.origin_digests() != origin_digests {
+            self.bundles.take();
+        }
+
         let silent = others.iter().filter(|one| !self.answers.contains_key(one));
         let since = |one: &NodeId| (*one, *self.silent.get(one).unwrap_or(&now));
         self.silent = silent.map(since).collect();
         self.skips_silent = self.silent.values().any(|at| now - *at > MAX_WAIT.to_std());
         let mut leased = (replicas.healthy_members()).filter_map(|one| self.silent.get(&one));
         self.allows_takeover = leased.all(|at| now - *at >= TAKEOVER_DELAY.to_std());
+        self.may_lack_progress = replicas
+            .healthy_members()
+            .any(|one| self.silent.contains_key(&one))
+            || self
+                .silent
+                .values()
+                .any(|at| now - *at < 2 * TAKEOVER_DELAY.to_std());
         if !Arc::ptr_eq(&self.replicas, replicas) {
             self.replicas = Arc::clone(replicas);
             self.ranks = ranks(replicas);

@@ -58,7 +58,15 @@ impl Peers<'_> {
 
     /// Merges the own position with that of `node`, on both sides.
     async fn exchange(&self, node: NodeId) -> Option<v1::ExchangeResponse> {
-        let mut own = self.0.state().position.message(&self.0.name);
+        self.exchange_with(node, self.0.position_message(false))
+            .await
+    }
+
+    async fn exchange_with(
+        &self,
+        node: NodeId,
+        mut own: v1::QueuePosition,
+    ) -> Option<v1::ExchangeResponse> {
         own.late.clear();
         let call = self.call((node, TIMEOUT), own, async |mut c, r| c.exchange(r).await);
         let report = call.await.ok()?;
@@ -73,9 +81,22 @@ impl Peers<'_> {
             known_digest: view.origins.get(&node).map_or(0, |known| known.digest),
             wants_metadata: with_types,
         };
+        let inquiry = |node| v1::Inquiry {
+            coverage_digest: view.coverage_digest(node),
+            origins: Some(request(node)),
+            is_brief: view.is_steady,
+        };
+        let position = &self.0.position_message(view.is_steady);
         let ask = |node: NodeId| async move {
-            // The origins come last, so that they include those of all rows up to the watermark.
-            let report = self.exchange(node).await?;
+            let own = v1::QueuePosition {
+                inquiry: Some(inquiry(node)),
+                ..position.clone()
+            };
+            let mut report = self.exchange_with(node, own).await?;
+            if let Some(origins) = report.origins.take() {
+                return Some((node, (report, Some(origins))));
+            }
+            // Earlier releases need a call of its own for the origins.
             let call = self.call((node, TIMEOUT), request(node), async |mut c, r| {
                 c.get_origins(r).await
             });
@@ -84,25 +105,41 @@ impl Peers<'_> {
                 origins => Some((node, (report, origins.ok()))),
             }
         };
-        let answers = join_all(self.others().into_iter().map(ask)).await;
+        let answers = self.ask_all(self.others(), ask).await;
         self.0
             .fitness
             .record_answers(answers.iter().any(Option::is_some));
-        let own = request(view.me);
-        let own = move |queue: &Queue| Some((queue.report(), Some(queue.origins(&own)?)));
+        let own = inquiry(view.me);
+        let own = move |queue: &Queue| {
+            let mut report = queue.report(&own);
+            let origins = report.origins.take()?;
+            Some((report, Some(origins)))
+        };
         let own = self.0.offload(own).await.map(|report| (view.me, report));
         answers.into_iter().flatten().chain(own).collect()
     }
 
-    fn answering(&self, view: &View) -> impl Iterator<Item = NodeId> {
-        (self.others().into_iter()).filter(|node| !view.silent.contains_key(node))
+    fn answering(&self, view: &View) -> Vec<NodeId> {
+        let mut nodes = self.others();
+        nodes.retain(|node| !view.silent.contains_key(node));
+        nodes
+    }
+
+    async fn ask_all<F: Future>(
+        &self,
+        nodes: Vec<NodeId>,
+        ask: impl Fn(NodeId) -> F,
+    ) -> Vec<F::Output> {
+        let calls = Vec::from_iter(nodes.into_iter().map(|node| (node, ask(node))));
+        self.0.host.node.ask_all(calls).await
     }
 
     /// Returns the shards of `turn` that it holds, and whether it has let go of others. If so, an empty page tells the other ingesters not to wait for their next rounds.
     pub(super) async fn keep(&self, turn: &ShardSet, view: &View) -> (ShardSet, bool) {
         let (held, has_let_go) = self.0.state().holding.keep(turn);
         if has_let_go {
-            join_all(self.answering(view).map(|node| self.put_page(node, None))).await;
+            self.ask_all(self.answering(view), |node| self.put_page(node, None))
+                .await;
         }
         (held, has_let_go)
     }
@@ -120,7 +157,7 @@ impl Peers<'_> {
     pub(super) async fn take_over(&self, shards: &ShardSet, view: &View) -> bool {
         self.0.state().holding.requested = shards.clone();
         let ask = |node| async move { self.get_pages(node, shards, None).await.ok() };
-        let claims = join_all(self.answering(view).map(ask)).await;
+        let claims = self.ask_all(self.answering(view), ask).await;
         self.0.state().holding.take(claims.into_iter())
     }
 

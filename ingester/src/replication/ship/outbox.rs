@@ -1,5 +1,6 @@
 //! The rows that wait for each peer, and the task that keeps a link to each of them.
 use std::{
+    cell::LazyCell,
     collections::{BTreeMap, BTreeSet, VecDeque},
     sync::{
         Arc,
@@ -8,8 +9,9 @@ use std::{
 };
 
 use hashring::Replicas;
-use model::{Exemplar, Labels, NodeId};
+use model::{Exemplar, Labels, Millis, NodeId};
 use parking_lot::Mutex;
+use proto::v1::ScrapeProgress;
 use tokio::{
     sync::watch,
     task::{AbortHandle, JoinSet},
@@ -25,6 +27,8 @@ use crate::{
 
 /// A queue of this size accepts no more rows. Its peer scrapes their slots itself.
 const MAX_QUEUE_BYTES: usize = 16 << 20;
+/// How long before a slot its scraper begins to report: the difference of two clocks, a period, and the time to connect.
+const NOTICE: Millis = Millis::from_seconds(1);
 
 /// Everything that one scrape produced.
 #[derive(Debug)]
@@ -76,6 +80,13 @@ impl Outbox {
         n_dropped
     }
 
+    fn has_rows(&self, peer: NodeId) -> bool {
+        self.queues
+            .lock()
+            .get(&peer)
+            .is_some_and(|queue| !queue.rows.is_empty())
+    }
+
     /// Removes and returns the rows for `peer`.
     pub(super) fn take(&self, peer: NodeId) -> VecDeque<Arc<Shipment>> {
         let queue = self.queues.lock().get_mut(&peer).map(std::mem::take);
@@ -83,18 +94,23 @@ impl Outbox {
     }
 }
 
-/// Keeps a link to each replica of this ingester's targets, and makes the links send a batch in each period.
+/// The task that sends to one peer.
+struct OpenLink {
+    task: AbortHandle,
+    progress: watch::Sender<ScrapeProgress>,
+}
+
+/// Keeps a link to each replica of this ingester's targets. In each period, a link sends a batch if it has rows, or if its peer may wait for one.
 pub(crate) async fn run(shipping: Arc<Shipping>) {
-    let progress = watch::Sender::default();
-    let (mut tasks, mut links) = (JoinSet::new(), BTreeMap::<NodeId, AbortHandle>::new());
-    let mut peers = PeerSet::default();
+    let (mut tasks, mut links) = (JoinSet::new(), BTreeMap::<NodeId, OpenLink>::new());
+    let (mut peers, mut waiting) = (PeerSet::default(), BTreeSet::new());
     loop {
         let now = shipping.node.now();
         sleep((next_period(now) - now).to_std()).await;
         shipping.inbox.forget_silent_peers();
         while tasks.try_join_next().is_some() {}
         let peers = peers.current(&shipping);
-        links.retain(|peer, task| {
+        links.retain(|peer, OpenLink { task, .. }| {
             let is_kept = peers.contains(peer) && !task.is_finished();
             if !is_kept {
                 task.abort();
@@ -109,13 +125,49 @@ pub(crate) async fn run(shipping: Arc<Shipping>) {
                     .queues
                     .lock()
                     .insert(*peer, Queue::default());
-                tasks.spawn(Link::new(Arc::clone(&shipping), *peer).run(progress.subscribe()))
+                let progress = watch::Sender::default();
+                let task =
+                    tasks.spawn(Link::new(Arc::clone(&shipping), *peer).run(progress.subscribe()));
+                OpenLink { task, progress }
             });
         }
-        if !links.is_empty() {
-            progress.send_replace(shipping.targets.progress(shipping.node.now()));
+        if links.is_empty() {
+            continue;
+        }
+
+        // Those that have waited until now learn that the slot has passed.
+        let have_waited = std::mem::replace(&mut waiting, waiting_peers(&shipping));
+        let progress = LazyCell::new(|| shipping.targets.progress(shipping.node.now()));
+        for (peer, link) in &links {
+            if waiting.contains(peer)
+                || have_waited.contains(peer)
+                || shipping.outbox.has_rows(*peer)
+            {
+                link.progress.send_replace(progress.clone());
+            }
         }
     }
+}
+
+/// Returns the ingesters that come after this one for a target whose slot is due, or nearly so. They take over if it is silent.
+fn waiting_peers(shipping: &Shipping) -> BTreeSet<NodeId> {
+    let (replicas, me) = (shipping.node.replicas(), shipping.node.id());
+    let due = shipping
+        .targets
+        .due(shipping.node.now() + NOTICE)
+        .into_iter();
+    let states = due.filter_map(|key| {
+        shipping
+            .targets
+            .get(key)
+            .or_else(|| shipping.targets.moved(key))
+    });
+    let followers = states.filter(|state| state.is_shared()).flat_map(|state| {
+        // If this ingester is no scraper any more, the others may not know that yet.
+        let scrapers = replicas.scrapers(state.key, &state.zone);
+        scrapers.into_iter().rev().take_while(|node| *node != me)
+    });
+    followers.collect()
 }
 
 /// The other replicas of this ingester's targets.
