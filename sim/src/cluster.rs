@@ -21,6 +21,7 @@ use crate::{
     sending, teams,
     trace::Trace,
     user::User,
+    wide,
 };
 
 /// The start time of each run: 2026-01-01T00:00:00Z.
@@ -101,6 +102,7 @@ pub(crate) enum Workload {
     Teams(teams::Workload),
     Sending(sending::World),
     Gray(gray::World),
+    Wide(wide::World),
 }
 
 /// All hosts of a run.
@@ -150,7 +152,7 @@ impl Cluster {
         let ingesters = (0..N_INGESTERS).map(Host::Ingester);
         let (n_queriers, n_rulers) = match cluster.workload {
             Workload::Fleet => (N_QUERIERS, N_RULERS),
-            Workload::Teams(_) => (N_QUERIERS, 0),
+            Workload::Teams(_) | Workload::Wide(_) => (N_QUERIERS, 0),
             Workload::Sending(_) => (N_QUERIERS, 1),
             Workload::Gray(_) => (gray::N_FULL_MACHINES, gray::N_FULL_MACHINES),
         };
@@ -231,10 +233,11 @@ impl Cluster {
             clock_error: Arc::default(),
             has_power: true,
             flags: Flags {
-                config_file: match self.workload {
+                config_file: match &self.workload {
                     Workload::Fleet | Workload::Sending(_) => CONFIG,
                     Workload::Teams(_) => "teams/prometheus.yml",
                     Workload::Gray(_) => "gray/prometheus.yml",
+                    Workload::Wide(world) => world.config_file(),
                 },
                 has_teams: matches!(self.workload, Workload::Teams(_)),
                 has_exemplars: matches!(self.workload, Workload::Sending(_)),
@@ -289,6 +292,7 @@ impl Cluster {
                 Box::pin(world.run(network, self.user.clone()))
             }
             (Host::Exporter, Workload::Gray(world)) => Box::pin(world.run(network)),
+            (Host::Exporter, Workload::Wide(world)) => Box::pin(world.run(network)),
             (Host::User, Workload::Fleet) => {
                 Box::pin(self.user.clone().run(self.network.clone(), seed))
             }

@@ -16,6 +16,7 @@
 //! [`run_teams`] is a third, for the limits of series that ingesters enforce together.
 //! [`run_sending`] has the faults of the first kind, and a receiver of remote write as its oracle.
 //! [`run_gray`] makes one machine slow or partly reachable, and judges what the users of the others notice.
+//! [`run_wide`] takes any number of ingesters through starts, restarts and scaling, within budgets of calls and bytes.
 //! [`KNOWN_FAULTS`] lists what these runs find and is not fixed yet.
 //!
 //! # Replay
@@ -52,12 +53,14 @@ mod sending;
 mod teams;
 mod trace;
 mod user;
+mod wide;
 
 pub use self::{
     archive::run_archive,
     gray::{GRAY_FAULTS, GrayFault, run_gray},
     sending::{SENDING_SCENARIOS, run_sending},
     teams::run_teams,
+    wide::run_wide,
 };
 pub use check::Verdict;
 pub use known::{KNOWN_FAULTS, KnownFault};

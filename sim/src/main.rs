@@ -17,6 +17,14 @@ fn simulate(seed: u64, name: Option<&str>) -> Option<Outcome> {
         Some("gray") => sim::run_gray(seed, None),
         Some("sending") => sim::run_sending(seed, None),
         Some("teams") => sim::run_teams(seed),
+        Some(kind @ ("wide" | "wide-sending")) => {
+            let n_ingesters = env::args()
+                .nth(3)?
+                .parse()
+                .ok()
+                .filter(|n| (4..=200).contains(n))?;
+            sim::run_wide(seed, n_ingesters, kind == "wide-sending")
+        }
         Some(_) => match named(SENDING_SCENARIOS) {
             Some(scenario) => sim::run_sending(seed, Some(scenario)),
             None => sim::run(seed, Some(named(SCENARIOS)?)),
@@ -35,6 +43,7 @@ fn main() -> ExitCode {
             .chain(GRAY_FAULTS.iter().map(|fault| fault.name))
             .collect();
         println!("usage: sim SEED [archive | gray | sending | teams | SCENARIO]");
+        println!("       sim SEED (wide | wide-sending) INGESTERS, from 4 to 200");
         println!("scenarios: {}", names.join(" "));
         return ExitCode::from(2);
     };

@@ -1,8 +1,12 @@
 //! Records the messages and log events of a run, with a digest to compare runs.
-use std::{fmt, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, fmt, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use tracing::{Event, Level, Metadata, Subscriber, field::Field};
+use tracing::{
+    Event, Level, Metadata, Subscriber,
+    field::Field,
+    span::{Attributes, Id},
+};
 use tracing_subscriber::layer::{Context, Layer};
 use xxhash_rust::xxh3::xxh3_64_with_seed;
 
@@ -29,6 +33,15 @@ struct State {
     now: Duration,
     host: Option<Host>,
     log: Log,
+    traffic: Traffic,
+}
+
+/// What members have sent each other.
+#[derive(Debug, Default)]
+pub(crate) struct Traffic {
+    /// The gRPC calls by method. A stream counts once.
+    pub(crate) calls: BTreeMap<String, u64>,
+    pub(crate) n_bytes: u64,
 }
 
 /// The events so far.
@@ -54,6 +67,14 @@ impl Trace {
         let mut state = self.0.lock();
         let event = format!("{} {from} {to} {n_bytes}", state.now.as_millis());
         state.log.add(&event);
+        if from.is_member() && to.is_member() {
+            state.traffic.n_bytes += n_bytes as u64;
+        }
+    }
+
+    /// Returns the traffic since the last call.
+    pub(crate) fn take_traffic(&self) -> Traffic {
+        std::mem::take(&mut self.0.lock().traffic)
     }
 
     /// Returns the events so far.
@@ -73,6 +94,26 @@ impl<S: Subscriber> Layer<S> for Trace {
     fn enabled(&self, metadata: &Metadata<'_>, _: Context<'_, S>) -> bool {
         let name = metadata.target().split("::").next().unwrap_or_default();
         MEMBERS.contains(&name) && *metadata.level() <= Level::INFO
+    }
+
+    fn on_new_span(&self, span: &Attributes<'_>, _: &Id, _: Context<'_, S>) {
+        if span.metadata().name() == "rpc" {
+            span.record(&mut |_: &Field, path: &dyn fmt::Debug| {
+                let path = format!("{path:?}");
+                let method = path
+                    .trim_end_matches('"')
+                    .rsplit('/')
+                    .next()
+                    .unwrap_or_default();
+                *self
+                    .0
+                    .lock()
+                    .traffic
+                    .calls
+                    .entry(method.to_owned())
+                    .or_default() += 1;
+            });
+        }
     }
 
     fn on_event(&self, event: &Event<'_>, _: Context<'_, S>) {

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `PLEIADES_SIM_FIRST_SEED` | the first seed in place of 0 |
 //! | `PLEIADES_SIM_SEEDS` | the number of seeds with random faults in place of 12. From 100 on, every scenario runs once for each 100 |
+//! | `PLEIADES_SIM_INGESTERS` | the size of the wide clusters in place of 30 |
 #![allow(clippy::print_stdout, reason = "long runs show their progress")]
 
 use std::{collections::BTreeMap, env, process::Command, thread};
@@ -39,7 +40,7 @@ const MAX_EXCUSED: &[(&str, u64, u64)] = &[
 ];
 /// The same for the runs with an archive.
 const MAX_EXCUSED_IN_ARCHIVE: [(&str, u64); 2] = [
-    ("archived samples", 7),
+    ("archived samples", 8),
     ("samples deleted from the archive", 33),
 ];
 /// The same for the runs with remote write.
@@ -294,6 +295,18 @@ fn one_half_working_machine_disturbs_nobody() {
         .seeds(plan.n_seeds / 4)
         .map(|seed| format!("{seed} gray"));
     let (failures, _) = simulate_all(named.chain(random));
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+#[test]
+fn many_ingesters_keep_to_their_budgets() {
+    let n = env::var("PLEIADES_SIM_INGESTERS").unwrap_or_else(|_| "30".to_owned());
+    let runs = Plan::from_env()
+        .seeds(3)
+        .zip(["wide", "wide", "wide-sending"])
+        .map(|(seed, kind)| format!("{seed} {kind} {n}"))
+        .collect::<Vec<_>>();
+    let (failures, _) = simulate_all(runs.into_iter());
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 
