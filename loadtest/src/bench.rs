@@ -30,6 +30,7 @@ mod system;
 mod teams;
 mod upkeep;
 mod why;
+mod wide;
 
 use std::path::PathBuf;
 
@@ -77,6 +78,10 @@ pub enum Command {
     Teams(teams::Args),
     /// Measure what many senders with passwords of their own cost beside one, and what a wrong password does to them.
     Logins(logins::Args),
+    /// Measure how the costs of one workload grow with the number of ingesters.
+    Wide(wide::Args),
+    /// Measure graphs across the growth of a cluster, beside a cluster that was large from the start.
+    Growth(wide::growth::Args),
 }
 
 /// The systems to measure.
@@ -168,6 +173,8 @@ pub async fn run(command: Command) -> anyhow::Result<()> {
         Command::Archive(args) => history::archive::run(args).await,
         Command::Teams(args) => teams::run(args).await,
         Command::Logins(args) => logins::run(args).await,
+        Command::Wide(args) => wide::run(args).await,
+        Command::Growth(args) => wide::growth::run(args).await,
         Command::Restart(args) => restart::run(args).await,
     }
 }

@@ -49,6 +49,9 @@ pub struct Args {
     faults: Vec<Fault>,
     #[command(flatten)]
     fault: FaultArgs,
+    /// The number of ingesters.
+    #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(3..))]
+    ingesters: u8,
     /// The number of samples that the targets serve per second.
     #[arg(long, default_value_t = 50_000)]
     samples_per_second: u64,
@@ -116,7 +119,7 @@ pub async fn run(args: Args) -> anyhow::Result<bool> {
     } else {
         None
     };
-    let testbed = Testbed::start(&binary, &dir).await?;
+    let testbed = Testbed::start(&binary, &dir, args.ingesters.into()).await?;
     let mut report = Report::default();
     let result = tokio::select! {
         result = test_all(&faults, &args, &testbed, receiver.as_ref(), &workload, &mut report) => result,

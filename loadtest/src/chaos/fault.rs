@@ -7,10 +7,7 @@ use harness::Cluster;
 use model::Millis;
 use tokio::time::sleep;
 
-use super::{
-    receiver::Receiver,
-    testbed::{INGESTERS, Testbed},
-};
+use super::{receiver::Receiver, testbed::Testbed};
 use crate::duration;
 
 /// A fault or a planned change that must not lose samples.
@@ -28,7 +25,7 @@ pub(super) enum Fault {
     LostDisk,
     /// Kill all discoverers and delete their data directories.
     LostDiscoverers,
-    /// Scale from 3 to 5 ingesters and back.
+    /// Add ingesters, and remove them again.
     Scale,
     /// Restart all members one after the other.
     Restart,
@@ -47,6 +44,9 @@ pub(super) struct FaultArgs {
     /// How long a killed member stays down, and how long the cluster stays scaled out.
     #[arg(long, default_value = "15s", value_parser = duration)]
     downtime: Millis,
+    /// The number of ingesters that `scale` adds.
+    #[arg(long, default_value_t = 2)]
+    added: usize,
     /// How long the receiver of remote write is down.
     #[arg(long, default_value = "10m", value_parser = duration)]
     receiver_downtime: Millis,
@@ -123,9 +123,9 @@ impl Fault {
                     let count = format!("--ingesters={ingesters}");
                     cluster.local(&["scale", &count]).await
                 };
-                scale(INGESTERS + 2).await?;
+                scale(ingesters.len() + args.added).await?;
                 sleep(downtime).await;
-                scale(INGESTERS).await?;
+                scale(ingesters.len()).await?;
             }
             Self::Restart => restart(cluster, limit).await?,
             Self::Receiver => {

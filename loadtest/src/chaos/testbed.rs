@@ -18,14 +18,14 @@ use crate::processes::install;
 /// How long a querier may take to answer.
 const TIMEOUT: Duration = Duration::from_secs(60);
 /// The number of members of each role at the start. Two queriers and rulers, so that one of them can always be restarted.
-const ROLES: [(&str, usize); 4] = [
-    ("discoverer", 3),
-    ("ingester", INGESTERS),
-    ("querier", 2),
-    ("ruler", 2),
-];
-/// The number of ingesters at the start.
-pub(super) const INGESTERS: usize = 3;
+const fn roles(n_ingesters: usize) -> [(&'static str, usize); 4] {
+    [
+        ("discoverer", 3),
+        ("ingester", n_ingesters),
+        ("querier", 2),
+        ("ruler", 2),
+    ]
+}
 
 /// A running cluster.
 #[derive(Debug)]
@@ -40,11 +40,15 @@ pub(super) struct Testbed {
 
 impl Testbed {
     /// Starts a cluster from a copy of `binary`. Its configuration, data and logs are in `dir`.
-    pub(super) async fn start(binary: &Path, dir: &Path) -> anyhow::Result<Self> {
+    pub(super) async fn start(
+        binary: &Path,
+        dir: &Path,
+        n_ingesters: usize,
+    ) -> anyhow::Result<Self> {
         let (program, data) = (dir.join("pleiades"), dir.join("data"));
         install(binary, &program)?;
         fs::create_dir(&data).with_context(|| format!("create {}", data.display()))?;
-        let mut members = new_members();
+        let mut members = new_members(n_ingesters);
         let relays = Relays::start(&mut members).await?;
         fs::write(
             data.join("cluster.json"),
@@ -55,7 +59,7 @@ impl Testbed {
             .filter(|member| member.role == "querier")
             .map(|member| member.http)
             .collect();
-        let counts = ROLES.map(|(role, count)| format!("--{role}s={count}"));
+        let counts = roles(n_ingesters).map(|(role, count)| format!("--{role}s={count}"));
         let mut flags = vec![
             "--replication-factor=2",
             "--querier-arg=--web.enable-remote-write-receiver",
@@ -120,9 +124,9 @@ impl Testbed {
 }
 
 /// Returns all members at the start, with free addresses.
-fn new_members() -> Vec<Member> {
+fn new_members(n_ingesters: usize) -> Vec<Member> {
     let mut members = Vec::new();
-    for (role, count) in ROLES {
+    for (role, count) in roles(n_ingesters) {
         for number in 0..count {
             members.push(Member {
                 role: role.to_owned(),
