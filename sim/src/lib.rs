@@ -28,7 +28,8 @@
 //! tasks of a crashed host in the order of their numbers.
 //!
 //! Libraries such as `h2` read the machine's clock directly. The program `sim` stops that clock (`frozen_clock.c`), or else a busy
-//! machine would give another run. `h2` then forgets no cancelled stream, so gRPC clients have no limit on their number.
+//! machine would give another run. `h2` remembers a cancelled stream for one second of that clock, which here is for ever. The gRPC
+//! clients of a simulation therefore lift the limit on the number of such streams.
 //!
 //! The iteration order of the standard library's hash maps is not seeded, so network traffic must not depend on it.
 //! Configuration files are read from the real disk, in the current directory, which must be that of this crate.

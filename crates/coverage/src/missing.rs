@@ -118,7 +118,8 @@ fn uncovered(
     slots: &Range<Timestamp>,
     answers: &[(NodeId, &Coverage)],
 ) -> ShardTimes {
-    // Most shards have one ingester that covers all the time. Without them, the many edges of stand-ins leave no trace in the result.
+    // Most shards have one ingester that covers the whole range. They are left out first, so that the short coverages of their
+    // stand-ins do not cut the result into many steps.
     let rest = answers.iter().fold(ShardSet::ALL, |rest, (_, coverage)| {
         rest.difference(&coverage.rows.throughout(&range))
     });

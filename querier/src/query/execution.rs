@@ -33,7 +33,8 @@ pub(super) struct Execution<'a> {
 }
 
 impl Execution<'_> {
-    /// Returns the result of `plan`. With its `expr`, it may be evaluated in pieces.
+    /// Returns the result of `plan`. If the caller passes the `expr` of the plan, a graph is cut at the times when shards have moved,
+    /// so that the ingesters can aggregate each piece.
     pub(super) async fn run(
         &self,
         mut plan: Plan,

@@ -27,7 +27,8 @@ use crate::{
 
 /// A queue of this size accepts no more rows. Its peer scrapes their slots itself.
 const MAX_QUEUE_BYTES: usize = 16 << 20;
-/// How long before a slot its scraper begins to report: the difference of two clocks, a period, and the time to connect.
+/// A scraper reports its progress from this long before a slot, or else the other replicas would take it for dead and scrape.
+/// The time allows for the difference of two clocks, one period of shipping, and a new connection.
 const NOTICE: Millis = Millis::from_seconds(1);
 
 /// Everything that one scrape produced.
