@@ -1,5 +1,5 @@
 //! `pleiades scale`: changes the number of ingesters or the replication factor of a cluster in Kubernetes.
-use anyhow::anyhow;
+use anyhow::{Context as _, anyhow};
 use clap::Args;
 use cluster::Discoverers;
 use discoverer::Pods;
@@ -48,7 +48,9 @@ pub(crate) async fn run(args: Scale) -> anyhow::Result<()> {
     let discoverers = Discoverers::new(args.discoverers, components.channels.clone());
     args.change.apply_to_shards(&discoverers).await?;
     if let Some(n) = args.change.ingesters {
-        let pods = Pods::connect(&components).await?;
+        let pods = Pods::connect(&components).await.context(
+            "--ingesters works only in a pod of Kubernetes. Elsewhere, start a new ingester to add it, and remove one with --give-up",
+        )?;
         let stateful_set = stateful_set(&discoverers).await?;
         // No ingester should leave if its pod cannot be removed afterwards.
         pods.check_replicas(&stateful_set, n).await?;
