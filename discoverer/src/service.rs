@@ -142,7 +142,9 @@ impl cluster_server::Cluster for Service {
         request: Request<v1::HeartbeatRequest>,
     ) -> Reply<v1::HeartbeatResponse> {
         self.check_leader()?;
-        self.record_contact(&request.get_ref().id);
+        if !request.get_ref().is_retry {
+            self.record_contact(&request.get_ref().id);
+        }
         if !self.group.has_fresh_quorum() {
             return Err(not_leader(None));
         }

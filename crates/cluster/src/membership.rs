@@ -126,6 +126,7 @@ impl Membership {
         let holder = Holder {
             observer,
             is_withheld: false,
+            has_failed: false,
             discoverers: discoverers.clone(),
             identity: settings.identity.clone(),
             clock: Arc::clone(&components.clock),

@@ -93,6 +93,7 @@ pub const GRAY_FAULTS: &[GrayFault] = &[
     fault("all-disks-slow", SlowSyncs(millis(700))).of(Extent::Everybody),
     fault("targets-down", Network(Port(TARGETS), Dropped)).of(Extent::Everybody),
     fault("alertmanager-down", Network(Port(ALERTMANAGER), Refused)).of(Extent::Everybody),
+    fault("late-answers", Network(Incoming, Delayed(millis(1400)))),
     fault("receiver-down", Network(Port(RECEIVER), Dropped)).of(Extent::Everybody),
 ];
 

@@ -38,6 +38,8 @@ pub(super) struct Holder {
     pub(super) observer: Arc<Observer>,
     /// Whether the leader has answered the last heartbeat without renewing the lease.
     pub(super) is_withheld: bool,
+    /// Whether the last heartbeat has failed.
+    pub(super) has_failed: bool,
 }
 
 impl Holder {
@@ -92,6 +94,10 @@ impl Holder {
                         return self.node.closed().await;
                     }
                     Ok(answer) => {
+                        // The leader steps aside unless it soon learns that its answers arrive.
+                        if std::mem::take(&mut self.has_failed) {
+                            tick.reset_immediately();
+                        }
                         self.is_withheld = answer.is_lease_withheld;
                         if self.is_withheld {
                             log.failed("it is set aside, since other members find it slow or cannot reach it");
@@ -120,6 +126,7 @@ impl Holder {
                     Err(status) if status.code() == Code::NotFound => break,
                     Err(status) => {
                         log.failed(status.message());
+                        self.has_failed = true;
                         self.observer.set_probed(Vec::new());
                         tick.reset_after(RETRY);
                     }
@@ -215,6 +222,7 @@ impl Holder {
                 _ => Vec::new(),
             },
             is_lease_withheld: self.is_withheld,
+            is_retry: self.has_failed,
         };
         self.observer.report(&self.cluster.borrow(), &mut request);
         let renewed = self.discoverers.on_leader(|mut client| {
