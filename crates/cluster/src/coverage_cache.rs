@@ -73,12 +73,12 @@ impl CoverageCache {
         {
             return Ok(Arc::clone(coverage));
         }
-        let answer = rpc
-            .coverage(v1::CoverageRequest {
-                version,
-                ..Default::default()
-            })
-            .await?;
+        let request = v1::CoverageRequest {
+            version,
+            ..Default::default()
+        };
+        // This call is rare, and would enlarge the future of every other one.
+        let answer = Box::pin(rpc.coverage(request)).await?;
         let message = answer.into_inner().coverage.unwrap_or_default();
         let coverage = Coverage::try_from(message);
         let coverage = coverage.map_err(|error| Status::data_loss(error.to_string()))?;

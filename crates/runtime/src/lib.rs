@@ -14,7 +14,7 @@ mod chain;
 mod channel;
 mod clock;
 mod components;
-mod cut;
+mod executor;
 mod expiry;
 mod exposed;
 mod free_port;

@@ -1,17 +1,19 @@
 //! gRPC servers with the middleware that every role needs.
-use std::{io, time::Duration};
+//!
+//! They accept connections themselves, since the server of `tonic` takes no [`StreamExecutor`].
+use std::{convert::Infallible, pin::pin, sync::Arc, time::Duration};
 
-use axum::{
-    extract::{Request, State},
-    middleware::{self, Next},
-    response::Response,
-};
 use futures::future::BoxFuture;
+use http::{Request, Response};
+use hyper::{body::Incoming, server::conn::http2, service::service_fn};
+use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::{sync::Semaphore, task::JoinSet, time::timeout};
 use tokio_util::sync::CancellationToken;
-use tower::limit::GlobalConcurrencyLimitLayer;
-use tracing::Span;
+use tonic::{Status, body::Body, service::Routes};
+use tower::ServiceExt as _;
+use tracing::Instrument as _;
 
-use crate::{Callee, cut::Cut, net::Listener, trace::parent_of};
+use crate::{Callee, Connection, executor::StreamExecutor, net::Listener, trace::parent_of};
 
 /// The number of concurrent gRPC calls; more are rejected with RESOURCE_EXHAUSTED.
 const GRPC_CONCURRENCY: usize = 1024;
@@ -22,79 +24,99 @@ const KEEP_ALIVE: Duration = Duration::from_secs(5);
 /// How long running calls may go on after shutdown.
 const GRACE: Duration = Duration::from_millis(300);
 
+/// What all connections of a server share.
+struct Server {
+    own: Callee,
+    routes: Routes,
+    /// A call has a permit until its answer begins.
+    calls: Semaphore,
+}
+
 /// Serves `routes` until `stop`, then gives running calls a short time to end and closes all streams.
 ///
 /// Each call runs in a span whose parent is the caller's span. Calls above the limit are rejected at once, and so are
 /// calls for another member than `own`.
-///
-/// # Errors
-/// If the listener fails.
 pub fn serve_grpc(
-    listener: Box<dyn Listener>,
+    mut listener: Box<dyn Listener>,
     own: Callee,
-    routes: tonic::service::Routes,
+    routes: Routes,
     stop: CancellationToken,
-) -> BoxFuture<'static, Result<(), tonic::transport::Error>> {
+) -> BoxFuture<'static, Result<(), Infallible>> {
+    let server = Arc::new(Server {
+        own,
+        routes: routes.prepare(),
+        calls: Semaphore::new(GRPC_CONCURRENCY),
+    });
     Box::pin(async move {
-        // Connections run in tasks of their own, which would outlive the server.
-        let cut = CancellationToken::new();
-        let _cut_at_end = cut.clone().drop_guard();
-        let incoming = futures::stream::unfold(listener, move |mut listener| {
-            let cut = cut.clone();
-            async move {
-                let connection = Cut::new(listener.accept().await, cut);
-                Some((Ok::<_, io::Error>(connection), listener))
-            }
-        });
-        let check = middleware::from_fn_with_state(own, check_callee);
-        let routes = routes.into_axum_router().layer(check).into();
-        let server = tonic::transport::Server::builder()
-            .trace_fn(span)
-            .timeout(GRPC_TIMEOUT)
-            .load_shed(true)
-            .layer(GlobalConcurrencyLimitLayer::new(GRPC_CONCURRENCY))
-            .layer(tower::util::MapResponseLayer::new(without_date))
-            // A process that was paused finds many calls that their callers have given up.
-            .http2_max_pending_accept_reset_streams(Some(GRPC_CONCURRENCY))
-            .http2_keepalive_interval(Some(KEEP_ALIVE))
-            .initial_stream_window_size(4 << 20)
-            .initial_connection_window_size(16 << 20)
-            .add_routes(routes)
-            .serve_with_incoming_shutdown(incoming, stop.clone().cancelled_owned());
-        let overdue = async {
-            stop.cancelled().await;
-            tokio::time::sleep(GRACE).await;
-        };
-        tokio::select! {
-            biased;
-            served = server => served,
-            () = overdue => Ok(()),
+        // The connections close when this set is dropped.
+        let mut connections = JoinSet::new();
+        while let Some(connection) = stop.run_until_cancelled(listener.accept()).await {
+            while connections.try_join_next().is_some() {}
+            connections.spawn(Arc::clone(&server).serve(connection, stop.child_token()));
         }
+        drop(listener);
+
+        let closed = async { while connections.join_next().await.is_some() {} };
+        let _ = timeout(GRACE, closed).await;
+        Ok(())
     })
 }
 
-/// Refuses a call for another member before any handler sees it, and tells the caller whom it has reached.
-async fn check_callee(State(own): State<Callee>, request: Request, next: Next) -> Response {
-    let is_meant = Callee::read(request.headers()).is_none_or(|callee| callee.includes(&own));
-    let mut response = if is_meant {
-        next.run(request).await
-    } else {
-        tonic::Status::unavailable(format!("this is {own}")).into_http()
-    };
-    own.write(response.headers_mut());
-    response
+impl Server {
+    /// Answers the calls on `connection`. After `stop`, it takes no new ones.
+    async fn serve(self: Arc<Self>, connection: Connection, stop: CancellationToken) {
+        let peer = connection.peer().clone();
+        let service = service_fn(move |mut request: Request<Incoming>| {
+            request.extensions_mut().insert(peer.clone());
+            let span = tracing::info_span!("rpc", method = request.uri().path());
+            parent_of(&span, request.headers());
+            let server = Arc::clone(&self);
+            let answer = async move {
+                let mut response = server.call(request).await.unwrap_or_else(Status::into_http);
+                server.own.write(response.headers_mut());
+                Ok::<_, Infallible>(response)
+            };
+            answer.instrument(span)
+        });
+
+        let serving = http2_settings().serve_connection(TokioIo::new(connection), service);
+        let mut serving = pin!(serving);
+        // The client learns of a broken connection by itself.
+        if stop.run_until_cancelled(serving.as_mut()).await.is_none() {
+            serving.as_mut().graceful_shutdown();
+            let _ = serving.await;
+        }
+    }
+
+    async fn call(&self, request: Request<Incoming>) -> Result<Response<Body>, Status> {
+        if Callee::read(request.headers()).is_some_and(|callee| !callee.includes(&self.own)) {
+            return Err(Status::unavailable(format!("this is {}", self.own)));
+        }
+        let is_full = |_| Status::resource_exhausted("too many calls are running");
+        let _permit = self.calls.try_acquire().map_err(is_full)?;
+
+        let response = timeout(GRPC_TIMEOUT, self.routes.clone().oneshot(request)).await;
+        let Ok(response) = response.map_err(|_| Status::cancelled("the call has timed out"))?;
+        Ok(response)
+    }
 }
 
-/// Keeps hyper from adding the date, which gRPC does not need: its size would change the course of simulations.
-fn without_date<B>(mut response: http::Response<B>) -> http::Response<B> {
-    let headers = response.headers_mut();
-    headers.insert(http::header::DATE, http::HeaderValue::from_static(""));
-    response
+fn http2_settings() -> http2::Builder<StreamExecutor> {
+    let mut settings = http2::Builder::new(StreamExecutor);
+    settings
+        .timer(TokioTimer::new())
+        .keep_alive_interval(KEEP_ALIVE)
+        .initial_stream_window_size(4 << 20)
+        .initial_connection_window_size(16 << 20)
+        // Sessions and watches keep their streams open.
+        .max_concurrent_streams(None)
+        // A process that was paused finds many calls that their callers have given up.
+        .max_pending_accept_reset_streams(GRPC_CONCURRENCY)
+        .max_local_error_reset_streams(None)
+        // The size of a date would change the course of simulations.
+        .auto_date_header(false);
+    settings
 }
 
-/// Returns the span of a call, a child of the caller's span.
-fn span(request: &http::Request<()>) -> Span {
-    let span = tracing::info_span!("rpc", method = request.uri().path());
-    parent_of(&span, request.headers());
-    span
-}
+#[cfg(test)]
+mod tests;

@@ -60,7 +60,9 @@ impl IngesterClient {
             .iter()
             .all(|(_, summary)| summary.is_none());
         match self.clone().summarize_remotely(&request, &mut take).await {
-            Err(IngesterError::Rejected(_)) if wants_samples => self.select(&request, take).await,
+            Err(IngesterError::Rejected(_)) if wants_samples => {
+                Box::pin(self.select(&request, take)).await
+            }
             answer => answer,
         }
     }

@@ -23,6 +23,7 @@ use tracing::warn;
 use super::Ips;
 use crate::{
     Callee, Network,
+    executor::StreamExecutor,
     net::{self, FirstAttempt},
 };
 
@@ -82,6 +83,7 @@ impl Route {
         let address = &self.address;
         let mut endpoint = Endpoint::from_shared(format!("http://{address}"))
             .map_err(|e| Status::invalid_argument(format!("address {address:?}: {e}")))?
+            .executor(StreamExecutor)
             .connect_timeout(CONNECT_TIMEOUT)
             .http2_keep_alive_interval(KEEP_ALIVE)
             .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)

@@ -6,7 +6,7 @@ use tonic::{Code, Status, body::Body, service::Routes};
 use tower::ServiceExt as _;
 
 use super::*;
-use crate::{Connection, InProcess, Listener, cut::Cut, serve_grpc};
+use crate::{Connection, InProcess, Listener, serve_grpc};
 
 const NAME: &str = "a.test:1";
 
@@ -17,6 +17,12 @@ struct Pods {
     processes: Arc<Mutex<BTreeMap<&'static str, &'static str>>>,
     connected: Arc<Mutex<Vec<&'static str>>>,
     handled: Arc<Mutex<Vec<&'static str>>>,
+}
+
+impl tonic::transport::server::Connected for Connection {
+    type ConnectInfo = ();
+
+    fn connect_info(&self) {}
 }
 
 impl Network for Pods {
@@ -56,8 +62,7 @@ impl Pods {
 
         let listener = pods.listen("old".to_owned()).await.unwrap();
         let incoming = futures::stream::unfold(listener, async |mut listener| {
-            let connection = Cut::new(listener.accept().await, CancellationToken::new());
-            Some((Ok::<_, io::Error>(connection), listener))
+            Some((Ok::<_, io::Error>(listener.accept().await), listener))
         });
         let old = tonic::transport::Server::builder().add_routes(Routes::default());
         tokio::spawn(old.serve_with_incoming(incoming));

@@ -7,7 +7,7 @@ use futures::{StreamExt as _, stream::FuturesUnordered};
 use model::NodeId;
 use proto::v1;
 use tokio::time::{Instant, timeout_at};
-use tracing::Instrument as _;
+use tracing::{Instrument as _, Span};
 
 use super::{Answers, Failure, Ingesters, LATE, ReadError, Standing, is_complete, name, run_call};
 use crate::read::completeness::Needed;
@@ -65,15 +65,17 @@ impl<'a, T: Send + 'static> Round<'a, T> {
     where
         F: Future<Output = Result<(Arc<Coverage>, T), ReadError>> + Send + 'static,
     {
-        let mut calls = FuturesUnordered::new();
+        let (mut calls, is_traced) = (FuturesUnordered::new(), runtime::is_traced());
         loop {
             for member in std::mem::take(&mut self.next) {
                 let Some(client) = self.begin_call(member) else {
                     continue;
                 };
                 let (node, is_local) = (NodeId(member.node), client.is_local());
-                let span = tracing::info_span!("ask", ingester = %member.id);
-                let call = ask(node, client);
+                let span = is_traced.then(|| tracing::info_span!("ask", ingester = %member.id));
+                let span = span.unwrap_or_else(Span::none);
+                // The future has kilobytes, which each of the following wrappers would copy.
+                let call = Box::pin(ask(node, client));
                 let call = async move { (node, call.await) }.instrument(span);
                 calls.push(run_call(call, is_local));
             }
