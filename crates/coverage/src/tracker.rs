@@ -27,6 +27,9 @@ const MAX_SILENCE: Millis = Millis::from_seconds(5);
 const MAX_STALL: Millis = Millis::from_seconds(2);
 /// A target that this ingester learns of within this time begins, for queries, when it does. An election fits into it.
 const MAX_DISCOVERY_DELAY: Millis = Millis::from_seconds(30);
+/// The coverage of a shard that moves away ends at a multiple of this time. The new owner inherits each such edge, once for each member
+/// that it copies from, so that its coverage would have megabytes if dozens of ingesters left with edges of their own.
+const MOVE_GRID: Millis = Millis::from_seconds(2);
 /// The number of versions that are kept for queries in progress.
 const N_VERSIONS: usize = 64;
 
@@ -327,7 +330,7 @@ impl Tracker {
         (self.scraped, self.owned) = (scraped, owned);
         let (added, removed) = (after.difference(&before), before.difference(&after));
         // Writers may have skipped this ingester since it last knew the current state.
-        let removed_at = self.known.confirmed.min(now);
+        let removed_at = self.known.confirmed.min(now).floor(MOVE_GRID);
         self.update(now, |own| own.remove(&removed, removed_at..Timestamp::MAX));
         self.handovers.cancel(&removed);
         self.handovers.begin(&added, now);

@@ -96,6 +96,7 @@ CONNECT = 1  # a scraper that has no connection to its target after so long is r
 LEASE = 8  # a member that the leader has not heard for so long is away
 LAG = 2  # a role that hears the discoverers knows their state after so long
 SPREAD = 6  # so long a push takes at most to reach all receivers, by their clocks
+GRID = 2  # the coverage of a shard that moves away ends at a multiple of this time
 WIDEN = LEASE + LAG + 2 * SKEW  # a member with a lease knows of a change after so long
 RECENT = INTERVAL + 4  # rows of so long ago may still be on their way
 NEW = 2 * WIDEN  # a target that a replica learns of within this time begins, for queries, when the replica knows it
@@ -447,7 +448,7 @@ class Cluster:
         member.targets = {t: first for t, first in member.targets.items() if shard_of(t) in shards and t in targets}
         member.relayed = {t for t in targets if shard_of(t) not in shards and member.number in state.scrapers(t)}
         for shard in member.shards.keys() - shards if MUTATION != "end-late" else ():
-            disk.remove(shard, ~until(disk.confirmed + 1))  # Its new owner may have received pushes since.
+            disk.remove(shard, ~until(disk.confirmed - disk.confirmed % GRID + 1))  # Its new owner may have received pushes since.
         for shard in member.shards.keys() - shards:
             self.check_former_replica(member, shard)
         if MUTATION == "gain-at-once":

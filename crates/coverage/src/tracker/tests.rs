@@ -58,10 +58,25 @@ fn shards_are_covered_until_they_move_away() {
     tracker.tick(at(6), at(7));
     tracker.set_owned(1, shards(&[2]), at(8));
     // Writers may have skipped it since the last confirmation.
-    assert_eq!(covered(&mut tracker, 1, 8), "2..5");
+    assert_eq!(covered(&mut tracker, 1, 8), "2..4");
     assert_eq!(covered(&mut tracker, 2, 8), "");
     finish_handovers(&mut tracker, 9);
     assert_eq!(covered(&mut tracker, 2, 9), "16..1000");
+}
+
+#[test]
+fn many_former_owners_leave_few_edges() {
+    let mut inherited = ShardTimes::new();
+    for shard in 0..100 {
+        let mut former = tracker(&[shard]);
+        pass(&mut former, 2..6);
+        let confirmed = at(5) + Millis::new(20 * i64::from(shard));
+        former.confirm(1, confirmed, Timestamp::default(), at(7));
+        former.set_owned(1, ShardSet::EMPTY, at(7));
+        inherited = inherited.union(&former.own.rows);
+    }
+    let ends = Vec::from_iter(inherited.pieces().map(|(time, _)| time.end));
+    assert_eq!(ends, [at(4), at(6)]);
 }
 
 #[test]
@@ -123,7 +138,7 @@ fn a_missed_shard_map_leaves_a_hole() {
     tracker.set_owned(3, shards(&[1]), at(7));
     pass(&mut tracker, 7..9);
     finish_handovers(&mut tracker, 8);
-    assert_eq!(covered(&mut tracker, 1, 8), "2..5, 15..1000");
+    assert_eq!(covered(&mut tracker, 1, 8), "2..4, 15..1000");
 }
 
 #[test]
