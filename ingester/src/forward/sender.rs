@@ -115,11 +115,19 @@ async fn send_next(endpoint: &Arc<Endpoint>, view: &mut View, pace: &mut Pace) -
     let token = u64::from(view.me.0) << 48 ^ endpoint.now().as_millis() as u64;
     let (round, windows) = Round::new(plan, &held, *pace, token);
     let min = endpoint.settings.remote.queue.min_shards as u64;
-    let n_lanes = round.n_lanes(min, endpoint.settings.max_lanes(), Instant::now().into());
+    let max = endpoint.settings.max_lanes();
+    let n_needed = round.n_lanes(min, max, Instant::now().into());
+    // A round that may repeat samples has all lanes. Those of the last sender have come differently far, and a receiver refuses a whole
+    // row if it has newer samples of one series.
+    let n_lanes = if pace.is_settled {
+        n_needed
+    } else {
+        max as usize
+    };
     endpoint.metrics.set_lanes(n_lanes);
     let metadata = view.origins.values().flat_map(|one| &one.metadata);
     let packer = Packer::new(endpoint, metadata, n_lanes, !pace.is_settled);
-    let Some((round, busy)) = round::run(round, windows, packer).await else {
+    let Some((round, busy)) = round::run(round, windows, packer, n_needed).await else {
         return Duration::ZERO;
     };
     *pace = round.pace(began, busy);

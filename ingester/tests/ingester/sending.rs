@@ -277,6 +277,27 @@ async fn the_backlog_of_one_target_uses_all_shards() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_new_sender_opens_many_connections_only_to_a_slow_receiver() {
+    for (latency, expected) in [(10, 1..=2), (400, 8..=50)] {
+        let (harness, receiver) = start("", vec![target("a", "/metrics")]).await;
+        let page = String::from_iter((0..500).map(|i| format!("m{{i=\"{i}\"}} 1\n")));
+        harness.exporter.page("/metrics", page);
+        receiver.log.lock().latency = Duration::from_millis(latency);
+        // Each edit begins with a round that has all lanes. Some of these rounds have a scrape.
+        for step in 0..30 {
+            harness
+                .discoverer
+                .set_config(&config(&format!("s{step}"), ""));
+            seconds(2).await;
+        }
+        seconds(10).await;
+        assert!(receiver.assert_complete(&harness, "m").await >= 2000);
+        let max_busy = receiver.log.lock().max_busy;
+        assert!(expected.contains(&max_busy), "{latency} ms: {max_busy}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn lanes_that_have_come_differently_far_lose_nothing_when_another_sender_continues() {
     let (mut harness, receiver) = start("max_shards: 7", vec![target("a", "/metrics")]).await;
     let page: String = (0..40).map(|i| format!("m{{i=\"{i}\"}} 1\n")).collect();

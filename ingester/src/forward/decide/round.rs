@@ -66,15 +66,12 @@ impl Round {
     }
 
     /// Returns enough lanes for the requests of the last round to take half a period, and all of them for a backlog.
-    ///
-    /// A round that may repeat samples has all of them, too. The lanes of the last sender have come differently far, and a receiver refuses
-    /// a whole row if it has newer samples of one series.
     pub(crate) fn n_lanes(&self, min: u64, max: u64, now: Instant) -> usize {
         let period = self.plan.period.to_std();
         let is_punctual =
             (self.last.current_since).is_some_and(|at| now - at < 2 * (period + RETRY));
         let needed = match self.last.busy {
-            _ if self.plan.is_behind || !self.last.is_settled => max,
+            _ if self.plan.is_behind => max,
             Some(busy) if is_punctual => (2.0 * busy.div_duration_f64(period)).ceil() as u64,
             Some(_) => max,
             None => min,
@@ -225,7 +222,7 @@ mod tests {
     fn lanes_follow_the_last_round_unless_it_is_unknown_or_long_ago() {
         let began = Instant::now();
         let first = round(Pace::default(), 1);
-        assert_eq!(first.n_lanes(2, 50, began), 50);
+        assert_eq!(first.n_lanes(2, 50, began), 2);
         let n_lanes = |busy: Option<u64>, later| {
             let pace = first.pace(began, busy.map(Duration::from_secs));
             round(pace, 1).n_lanes(2, 50, began + Duration::from_secs(later))

@@ -1,7 +1,11 @@
 //! The lanes of a round, which Prometheus calls shards. Each sends its requests one after the other.
 use std::{sync::Arc, time::Duration};
 
-use tokio::{sync::mpsc, task::JoinSet, time::Instant};
+use tokio::{
+    sync::{Semaphore, mpsc},
+    task::JoinSet,
+    time::{Instant, timeout},
+};
 use tracing::Instrument as _;
 
 use super::{
@@ -9,6 +13,9 @@ use super::{
     packer::{Packer, Parcel},
 };
 use crate::forward::decide::Answered;
+
+/// Each lane waits this much longer for its turn than the one before it, and then sends without one.
+const PATIENCE: Duration = Duration::from_millis(25);
 
 /// However a round ends, dropping its lanes adds the marks of all that the receiver has got to the queue.
 pub(crate) struct Lanes {
@@ -20,16 +27,25 @@ pub(crate) struct Lanes {
 }
 
 impl Lanes {
-    pub(crate) fn start(endpoint: &Arc<Endpoint>, n_lanes: usize) -> Self {
+    /// The lanes take turns at `n_at_once` requests, and have more under way only if the receiver is slow.
+    ///
+    /// Each concurrent request leaves a connection open. With 50 from each ingester, eleven would take all that Prometheus accepts.
+    pub(crate) fn start(endpoint: &Arc<Endpoint>, n_lanes: usize, n_at_once: usize) -> Self {
         let queue = &endpoint.settings.remote.queue;
         let capacity = (queue.capacity / queue.max_samples_per_send).clamp(1, 1000) as usize;
         let (output, answers) = mpsc::unbounded_channel();
         let mut answered = Answered::default();
         answered.lanes.resize(n_lanes, 0);
         let mut tasks = JoinSet::new();
-        let start = |_| {
+        let turns = Arc::new(Semaphore::new(n_at_once));
+        let start = |number| {
             let (input, parcels) = mpsc::channel(capacity);
-            tasks.spawn(run(Arc::clone(endpoint), parcels, output.clone()).in_current_span());
+            let lane = Lane {
+                endpoint: Arc::clone(endpoint),
+                turns: Arc::clone(&turns),
+                patience: PATIENCE * number as u32,
+            };
+            tasks.spawn(lane.run(parcels, output.clone()).in_current_span());
             input
         };
         Self {
@@ -88,23 +104,35 @@ impl Drop for Lanes {
     }
 }
 
-async fn run(
+struct Lane {
     endpoint: Arc<Endpoint>,
-    mut parcels: mpsc::Receiver<Parcel>,
-    answered: mpsc::UnboundedSender<Parcel>,
-) -> Option<Duration> {
-    let mut busy = None;
-    while let Some(mut parcel) = parcels.recv().await {
-        if let Some(batch) = parcel.batch.take() {
-            let begun = Instant::now();
-            if !endpoint.send(&batch).await {
-                break;
+    turns: Arc<Semaphore>,
+    patience: Duration,
+}
+
+impl Lane {
+    /// Returns the sum of the durations of its requests, if it had any.
+    async fn run(
+        self,
+        mut parcels: mpsc::Receiver<Parcel>,
+        answered: mpsc::UnboundedSender<Parcel>,
+    ) -> Option<Duration> {
+        let mut busy = None;
+        while let Some(mut parcel) = parcels.recv().await {
+            if let Some(batch) = parcel.batch.take() {
+                let turn = timeout(self.patience, self.turns.acquire()).await;
+                let begun = Instant::now();
+                if !self.endpoint.send(&batch).await {
+                    break;
+                }
+                // The request has left one more connection, which the other lanes may use.
+                self.turns.add_permits(turn.is_err().into());
+                self.endpoint.metrics.add_pending(batch.counts, -1);
+                *busy.get_or_insert(Duration::ZERO) += begun.elapsed();
             }
-            endpoint.metrics.add_pending(batch.counts, -1);
-            *busy.get_or_insert(Duration::ZERO) += begun.elapsed();
+            // Nobody listens only if the round was aborted.
+            let _ = answered.send(parcel);
         }
-        // Nobody listens only if the round was aborted.
-        let _ = answered.send(parcel);
+        busy
     }
-    busy
 }

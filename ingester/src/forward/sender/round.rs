@@ -66,6 +66,7 @@ pub(super) async fn run(
     mut round: Round,
     windows: Vec<Window>,
     packer: Packer,
+    n_at_once: usize,
 ) -> Option<(Round, Option<Duration>)> {
     let endpoint = Arc::clone(&packer.endpoint);
     let queue = &endpoint.queue;
@@ -78,7 +79,7 @@ pub(super) async fn run(
             round.add_window(window, answers);
         }
     }
-    let mut lanes = Lanes::start(&endpoint, packer.n_lanes());
+    let mut lanes = Lanes::start(&endpoint, packer.n_lanes(), n_at_once);
     let mut reader = Reader {
         round,
         packer,
