@@ -2,6 +2,7 @@
 use std::{fs, time::Duration};
 
 use harness::{Api, Series, TIMEOUT, equal, until};
+use tokio::time::timeout;
 
 use crate::support::{Pages, now, start_cluster};
 
@@ -100,6 +101,23 @@ async fn scaling_from_three_to_five_ingesters_and_back_loses_no_sample() {
         equal(cluster.n_copies().await?, 3 * TARGETS as u64)
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_interrupted_scale_does_not_hold_up_the_start_that_it_waited_for() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::write(dir.path().join("prometheus.yml"), "").unwrap();
+    let cluster = start_cluster(dir.path(), &[]).await;
+    cluster.local(&["stop", "ingester-0"]).await.unwrap();
+    let scaling = cluster.local(&["scale", "--ingesters", "4"]);
+    assert!(timeout(Duration::from_secs(3), scaling).await.is_err());
+
+    // The scale would wait for two minutes.
+    let starting = cluster.local(&["start", "ingester-0"]);
+    let started = timeout(Duration::from_secs(90), starting).await;
+    started.unwrap().unwrap();
+    let message = cluster.local(&["scale", "--ingesters", "4"]).await.unwrap();
+    assert!(message.ends_with("scaled to 4 ingesters"), "{message}");
 }
 
 /// Returns the samples of all targets between two times. Fails if the result has a warning.

@@ -106,7 +106,12 @@ async fn serve_one(
     let (reply, result) = oneshot::channel();
     let request = serde_json::from_str(&line).context("read a request")?;
     requests.send(PendingRequest { request, reply }).await?;
-    let reply = match result.await? {
+    // The command sends nothing more, so the read ends only if the command was interrupted.
+    let result = tokio::select! {
+        result = result => result?,
+        _ = stream.read_line(&mut line) => bail!("the command was interrupted"),
+    };
+    let reply = match result {
         Ok(message) => Reply::Done(message),
         Err(error) => Reply::Failed(format!("{error:#}")),
     };

@@ -121,13 +121,14 @@ pub(crate) async fn run(
             biased;
             () = stop.cancelled() => {}
             event = cluster.processes.event() => cluster.processes.apply(event)?,
-            Some(PendingRequest { request, reply }) = requests.recv() => {
+            Some(PendingRequest { request, mut reply }) = requests.recv() => {
                 let result = tokio::select! {
                     biased;
                     () = stop.cancelled() => Err(anyhow::anyhow!("the cluster is shutting down")),
                     result = cluster.serve(request) => result,
+                    // The command was interrupted. It may have waited for a member that only the next request starts.
+                    () = reply.closed() => continue,
                 };
-                // The command that sent the request may have been interrupted.
                 let _ = reply.send(result);
             }
         }
