@@ -38,7 +38,7 @@ known_faults! {
     }
     NEW_TARGET_MISSING {
         effect: "While the replica that first knew a new target is unreachable, queries lack up to 30 s of its first samples, without a warning.",
-        runs: ["0 inherited-targets", "0 unnoticed-targets"],
+        runs: ["2 inherited-targets", "2 unnoticed-targets", "0 inherited-targets", "0 unnoticed-targets"],
     }
     SLOW_READS_DELAY_SENDING {
         effect: "An ingester whose reads take seconds keeps its share of remote write, which then lags by more than 30 s. The metrics of the queue show that.",
@@ -54,7 +54,7 @@ known_faults! {
     }
     TEAM_BEYOND_TWICE_ITS_LIMIT {
         effect: "After a restart of the whole cluster, or when shards move after a scale-out, a team can have more than twice its limit of series.",
-        runs: ["1029 teams", "9 teams"],
+        runs: ["2000 teams", "1029 teams", "9 teams"],
     }
     EXEMPLARS_NOT_REPAIRED {
         effect: "Repair copies no exemplars, so replacing disks one after the other loses them.",
