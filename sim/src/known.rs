@@ -48,6 +48,10 @@ known_faults! {
         effect: "An ingester whose path to a target flaps gets the target back after a good probe. If the interval has no room for a second scrape, its next timeout is stored as up = 0.",
         runs: ["437 gray"],
     }
+    LOSSY_RULER_SKIPS_EVALUATION {
+        effect: "A ruler that loses some packets gets its groups back after good probes. A long group may then skip one evaluation before that ruler is set aside and named again.",
+        runs: ["162 gray"],
+    }
     TEAM_REFUSED_BELOW_LIMIT {
         effect: "While ingesters copy samples after scaling, a team below its limit can lose the samples of new series.",
         runs: ["2024 teams", "2063 teams"],

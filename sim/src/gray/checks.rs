@@ -11,7 +11,7 @@ use crate::{
     check::Demand,
     client::{Answer, Samples, Series},
     cluster::REPLICATION_FACTOR,
-    known::{SLOW_READS_DELAY_SENDING, TIGHT_SCRAPE_FAILS_AGAIN},
+    known::{LOSSY_RULER_SKIPS_EVALUATION, SLOW_READS_DELAY_SENDING, TIGHT_SCRAPE_FAILS_AGAIN},
     network::Effect,
     user::millis,
 };
@@ -184,6 +184,10 @@ impl Evidence<'_> {
         let mut verdict = Verdict::new("series of scrapes and rules", 28);
         // The last slots may still be open.
         let time = self.calm().start..self.calm().end - 10_000;
+        let is_lossy = matches!(
+            self.sickness.fault.illness,
+            Illness::Network(_, Effect::Lossy(_))
+        );
         for (series, samples) in self.series("up").chain(self.series("beat")) {
             let (interval, expected) = match &*series[1] {
                 "roomy" => (10_000, 1.0),
@@ -194,9 +198,10 @@ impl Evidence<'_> {
                 _ => (5_000, self.series("up").count() as f64),
             };
             let samples = Vec::from_iter(samples.iter().filter(|(at, _)| time.contains(at)));
-            let has_gap = samples
-                .windows(2)
-                .any(|pair| pair[1].0 - pair[0].0 >= 2 * interval);
+            let distances = samples.windows(2).map(|pair| pair[1].0 - pair[0].0);
+            let gaps = Vec::from_iter(distances.filter(|distance| *distance >= 2 * interval));
+            let is_one_skip = is_lossy && series[2] == "long" && gaps == [2 * interval];
+            let has_gap = !gaps.is_empty() && !is_one_skip;
             let is_short = (samples.len() as i64) < (time.end - time.start) / interval - 1;
             let wrong = Vec::from_iter(samples.iter().filter(|(_, value)| *value != expected));
             let is_one_failure =
@@ -206,6 +211,9 @@ impl Evidence<'_> {
             verdict.judge(is_wrong.then(text));
             if is_one_failure {
                 verdict.judge_by(Demand::Known(TIGHT_SCRAPE_FAILS_AGAIN), Some(text()));
+            }
+            if is_one_skip {
+                verdict.judge_by(Demand::Known(LOSSY_RULER_SKIPS_EVALUATION), Some(text()));
             }
         }
         verdict
