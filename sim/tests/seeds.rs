@@ -294,7 +294,9 @@ fn one_half_working_machine_disturbs_nobody() {
     let random = plan
         .seeds(plan.n_seeds / 4)
         .map(|seed| format!("{seed} gray"));
-    let (failures, _) = simulate_all(named.chain(random));
+    // The peers hear the leader, but their answers come too late for it.
+    let distant_leader = ["347 gray".to_owned()];
+    let (failures, _) = simulate_all(named.chain(random).chain(distant_leader));
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 

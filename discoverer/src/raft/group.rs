@@ -1,15 +1,19 @@
 //! A member of the Raft group: accepts commands, and reports the state and the leader.
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    sync::{Arc, atomic::Ordering::Relaxed},
+    time::Duration,
+};
 
 use openraft::{
-    Config, Raft, SnapshotPolicy, Vote,
+    Config, Raft, ServerState, SnapshotPolicy, Vote,
     error::{ClientWriteError, Fatal, InitializeError, RaftError},
     storage::RaftLogStorage as _,
 };
 use proto::{MAX_MESSAGE_BYTES, v1::raft_server::RaftServer};
 use runtime::{Chain, Components, TaskError, Tasks};
 use store::{Store, StoreError};
-use tokio::sync::watch;
+use tokio::{sync::watch, time::Instant};
 use tracing::{info, warn};
 
 use super::{
@@ -36,6 +40,9 @@ const HEARTBEAT_MILLIS: u64 = 200;
 const ELECTION_TIMEOUT_MILLIS: (u64, u64) = (480, 550);
 /// How long a leader that steps aside leaves the others for their election.
 const TIME_ASIDE: Duration = Duration::from_secs(3);
+/// How often a leader checks that it has a quorum, and after how long without one it steps aside. It has stopped serving by then.
+const QUORUM_INTERVAL: Duration = Duration::from_secs(1);
+const MAX_TIME_WITHOUT_QUORUM: Duration = Duration::from_secs(5);
 /// Log entries between two snapshots, and the number kept for followers that lag behind.
 const SNAPSHOT_INTERVAL: u64 = 64;
 /// How often the leader checks the voters of the group.
@@ -118,6 +125,7 @@ impl Group {
         let clients = PeerClients {
             channels: components.channels.clone(),
             addresses: Arc::new(nodes(&peers).map(|(n, peer)| (n, peer.grpc)).collect()),
+            is_silent: Arc::default(),
         };
         let own = Peer::number(id);
         if peers.len() > 1 {
@@ -162,6 +170,7 @@ impl Group {
                 () = stop.cancelled() => {}
                 () = member.maintain_membership() => {}
                 () = member.elections.run() => {}
+                () = member.step_aside_without_quorum() => {}
             }
             if let Err(error) = member.raft.shutdown().await {
                 warn!(%error, "raft shutdown failed");
@@ -247,14 +256,31 @@ impl Group {
         self.quorum.is_fresh() || self.n_voters() == 1
     }
 
-    /// Sends no heartbeats until the others have elected a leader. Openraft cannot hand the lead over.
+    /// Sends nothing until the others have elected a leader. Openraft cannot hand the lead over.
     pub(crate) async fn step_aside(&self) {
-        self.raft.runtime_config().heartbeat(false);
+        let is_silent = &self.elections.clients.is_silent;
+        is_silent.store(true, Relaxed);
         let mut leadership = self.leadership();
         let is_replaced = leadership.wait_for(|leader| matches!(leader, Leadership::Other(_)));
         // The new leader may not reach this discoverer either.
         let _ = tokio::time::timeout(TIME_ASIDE, is_replaced).await;
-        self.raft.runtime_config().heartbeat(true);
+        is_silent.store(false, Relaxed);
+    }
+
+    /// Steps aside whenever this discoverer has led for a while without a quorum. If only the answers to its calls are lost or late, the
+    /// peers still hear it, and would elect nobody.
+    async fn step_aside_without_quorum(&self) {
+        let mut has_quorum_at = Instant::now();
+        loop {
+            tokio::time::sleep(QUORUM_INTERVAL).await;
+            let leads = self.raft.metrics().borrow().state == ServerState::Leader;
+            if !leads || self.has_fresh_quorum() || self.n_voters() <= 2 {
+                has_quorum_at = Instant::now();
+            } else if has_quorum_at.elapsed() >= MAX_TIME_WITHOUT_QUORUM {
+                self.step_aside().await;
+                has_quorum_at = Instant::now();
+            }
+        }
     }
 
     /// Updates the voters of the group while this discoverer leads.

@@ -1,5 +1,13 @@
 //! The client side of calls between discoverers: openraft's messages inside our own.
-use std::{collections::BTreeMap, error::Error, sync::Arc, time::Duration};
+use std::{
+    collections::BTreeMap,
+    error::Error,
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::Duration,
+};
 
 use openraft::{
     Entry, EntryPayload, LogId, Vote,
@@ -36,6 +44,8 @@ pub(crate) struct PeerClients {
     pub(crate) channels: Channels,
     /// The configured addresses, which take precedence over those in the Raft membership.
     pub(crate) addresses: Arc<BTreeMap<u64, String>>,
+    /// While this is set, no entries or heartbeats are sent, so that the peers elect another leader.
+    pub(crate) is_silent: Arc<AtomicBool>,
 }
 
 impl PeerClients {
@@ -59,7 +69,11 @@ impl RaftNetworkFactory<TypeConfig> for PeerClients {
 
     async fn new_client(&mut self, target: u64, peer: &Peer) -> PeerClient {
         let link = self.link(target, peer);
-        PeerClient { link, append: None }
+        PeerClient {
+            link,
+            append: None,
+            is_silent: Arc::clone(&self.is_silent),
+        }
     }
 }
 
@@ -67,6 +81,7 @@ impl RaftNetworkFactory<TypeConfig> for PeerClients {
 pub(crate) struct PeerClient {
     link: Link,
     append: Option<Append>,
+    is_silent: Arc<AtomicBool>,
 }
 
 /// A call that appends entries.
@@ -158,6 +173,9 @@ impl RaftNetwork<TypeConfig> for PeerClient {
         request: AppendEntriesRequest<TypeConfig>,
         _: RPCOption,
     ) -> Result<AppendEntriesResponse<u64>, RpcError<RaftError<u64>>> {
+        if self.is_silent.load(Relaxed) {
+            return Err(Unreachable::new(&Status::unavailable("this leader steps aside")).into());
+        }
         let (start, wanted) = ((request.vote, request.prev_log_id), last_entry(&request));
         self.append
             .take_if(|append| (append.vote, append.previous) != start);
