@@ -49,7 +49,7 @@ known_faults! {
         runs: ["437 gray"],
     }
     LOSSY_RULER_SKIPS_EVALUATION {
-        effect: "A ruler that loses some packets gets its groups back after good probes. A long group may then skip one evaluation before that ruler is set aside and named again.",
+        effect: "A ruler that loses some packets gets its groups back after good probes. While they pass back and forth, a group may skip one evaluation. The ruler is named.",
         runs: ["162 gray"],
     }
     TEAM_REFUSED_BELOW_LIMIT {

@@ -284,11 +284,11 @@ async fn a_new_sender_opens_many_connections_only_to_a_slow_receiver() {
         harness.exporter.page("/metrics", page);
         receiver.log.lock().latency = Duration::from_millis(latency);
         // Each edit begins with a round that has all lanes. Some of these rounds have a scrape.
-        for step in 0..30 {
+        for step in 0..60 {
             harness
                 .discoverer
                 .set_config(&config(&format!("s{step}"), ""));
-            seconds(2).await;
+            seconds(1).await;
         }
         seconds(10).await;
         assert!(receiver.assert_complete(&harness, "m").await >= 2000);

@@ -200,7 +200,7 @@ impl Evidence<'_> {
             let samples = Vec::from_iter(samples.iter().filter(|(at, _)| time.contains(at)));
             let distances = samples.windows(2).map(|pair| pair[1].0 - pair[0].0);
             let gaps = Vec::from_iter(distances.filter(|distance| *distance >= 2 * interval));
-            let is_one_skip = is_lossy && series[2] == "long" && gaps == [2 * interval];
+            let is_one_skip = is_lossy && series[0] == "beat" && gaps == [2 * interval];
             let has_gap = !gaps.is_empty() && !is_one_skip;
             let is_short = (samples.len() as i64) < (time.end - time.start) / interval - 1;
             let wrong = Vec::from_iter(samples.iter().filter(|(_, value)| *value != expected));
