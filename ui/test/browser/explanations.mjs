@@ -6,7 +6,13 @@ import { queryPath } from "./session.mjs";
 const CAUSE = "checkout-api differs by version.";
 
 async function drag(page, from, to) {
-  const { x, y, width } = await page.locator(".u-over").first().boundingBox();
+  // A graph has no box while it is drawn again.
+  let box;
+  await eventually(async () => {
+    box = await page.locator(".u-over").first().boundingBox();
+    assert.ok(box);
+  });
+  const { x, y, width } = box;
   await page.mouse.move(x + from * width, y + 80);
   await page.mouse.down();
   await page.mouse.move(x + to * width, y + 80, { steps: 4 });
