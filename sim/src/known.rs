@@ -48,6 +48,10 @@ known_faults! {
         effect: "An ingester whose path to a target flaps gets the target back after a good probe. If the interval has no room for a second scrape, its next timeout is stored as up = 0.",
         runs: ["437 gray"],
     }
+    LOSSY_LEADER_STAYS {
+        effect: "A leader that loses many incoming packets keeps the lead while another discoverer gets through. An ingester may then be without a lease for seconds, in which queries are slow or have a warning.",
+        runs: ["193 gray"],
+    }
     LOSSY_RULER_SKIPS_EVALUATION {
         effect: "A ruler that loses some packets gets its groups back after good probes. While they pass back and forth, a group may skip one evaluation. The ruler is named.",
         runs: ["162 gray"],

@@ -11,8 +11,11 @@ use crate::{
     check::Demand,
     client::{Answer, Samples, Series},
     cluster::REPLICATION_FACTOR,
-    known::{LOSSY_RULER_SKIPS_EVALUATION, SLOW_READS_DELAY_SENDING, TIGHT_SCRAPE_FAILS_AGAIN},
-    network::Effect,
+    known::{
+        LOSSY_LEADER_STAYS, LOSSY_RULER_SKIPS_EVALUATION, SLOW_READS_DELAY_SENDING,
+        TIGHT_SCRAPE_FAILS_AGAIN,
+    },
+    network::{Effect, Paths},
     user::millis,
 };
 
@@ -131,11 +134,23 @@ impl Evidence<'_> {
                     && self
                         .tight_failures()
                         .any(|at| (at..at + 2 * TIGHT_INTERVAL).contains(began));
+                // An answer without a warning must be right in any case.
+                let is_loud = problem
+                    .as_ref()
+                    .map_or(*took > MAX_LATENCY, |text| text.contains("are missing"));
+                let lacks_lease = subject == "queries"
+                    && is_loud
+                    && matches!(
+                        self.sickness.fault.illness,
+                        Illness::Network(Paths::Incoming, Effect::Lossy(_))
+                    );
                 let problem = problem
                     .clone()
                     .or_else(|| (*took > MAX_LATENCY).then(|| format!("it took {took} ms")));
                 verdict.judge_by(
-                    Demand::Guaranteed.or_known(TIGHT_SCRAPE_FAILS_AGAIN, sees_failure),
+                    Demand::Guaranteed
+                        .or_known(TIGHT_SCRAPE_FAILS_AGAIN, sees_failure)
+                        .or_known(LOSSY_LEADER_STAYS, lacks_lease),
                     problem.map(|problem| format!("{subject} at {began} to {querier}: {problem}")),
                 );
             }
