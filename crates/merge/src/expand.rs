@@ -1,4 +1,4 @@
-//! Expands the series of a group that arrived as a single slice. Every row is chosen, so columns become samples directly.
+//! Expands columns to samples, once the rows of their group are chosen.
 use column::DecodeBuffer;
 use model::{
     GroupSlice, Labels, RowHeader, STALE_NAN, Sample, Series, SeriesSlice, TimeRange, Timestamp,
@@ -30,10 +30,14 @@ pub(super) struct Rows<'s> {
 
 impl<'s> Rows<'s> {
     pub(super) fn of(slice: &'s GroupSlice, range: TimeRange) -> Self {
-        let times: Vec<Timestamp> = slice.rows.iter().map(|row| row.at).collect();
+        Self::new(&slice.rows, !slice.group.is_pushed(), range)
+    }
+
+    pub(super) fn new(headers: &'s [RowHeader], has_markers: bool, range: TimeRange) -> Self {
+        let times: Vec<Timestamp> = headers.iter().map(|row| row.at).collect();
         Self {
-            headers: &slice.rows,
-            has_markers: !slice.group.is_pushed(),
+            headers,
+            has_markers,
             is_ascending: ascend(&times),
             first: times.partition_point(|at| *at < range.start()),
             end: times.partition_point(|at| *at <= range.end()),

@@ -76,7 +76,7 @@ fn group_series(
 fn merge_columns<C>(
     mut columns: Vec<C>,
     labels: impl Fn(&C) -> &Labels,
-    merge: impl Fn(&[C], &mut Series),
+    mut merge: impl FnMut(&[C], &mut Series),
 ) -> Vec<Series> {
     // Replicas send their series in nearly the same order, so the sort finds long sorted runs.
     columns.sort_by(|a, b| labels(a).cmp(labels(b)));

@@ -1,6 +1,7 @@
 //! Merges a pushed group: the union of the samples of all replicas.
+use column::DecodeBuffer;
 use foldhash::{HashMap, HashMapExt as _};
-use model::{GroupSlice, Labels, Series, SeriesSlice, Stamp, TimeRange};
+use model::{GroupSlice, Labels, Sample, Series, SeriesSlice, Stamp, TimeRange};
 
 use super::{merge_columns, sample::FullSample, thinned::add_omitted};
 
@@ -16,6 +17,7 @@ pub(super) fn series<'s>(
     };
     let columns = replicas.iter().flat_map(columns);
     let columns = columns.filter(|column| wants(&column.series.labels));
+    let mut buffer = DecodeBuffer::default();
     merge_columns(
         columns.collect(),
         |column| &column.series.labels,
@@ -31,6 +33,7 @@ pub(super) fn series<'s>(
                     series,
                 );
             }
+            _ if unite_floats(columns, range, &mut buffer, &mut series.samples) => {}
             _ => merge(columns, range, series),
         },
     )
@@ -38,6 +41,12 @@ pub(super) fn series<'s>(
 
 /// Returns true if `other` has every sample of `slice`, in a row that the slice's row does not supersede.
 pub(super) fn adds_nothing(slice: &GroupSlice, other: &GroupSlice) -> bool {
+    let span = |slice: &GroupSlice| Some((slice.rows.first()?.at, slice.rows.last()?.at));
+    if let Some((own, others)) = span(slice).zip(span(other))
+        && (own.0 < others.0 || own.1 > others.1)
+    {
+        return false;
+    }
     let mut by_labels = HashMap::with_capacity(other.series.len());
     by_labels.extend(other.series.iter().map(|series| (&series.labels, series)));
     slice.series.iter().all(|series| {
@@ -88,6 +97,45 @@ impl<'s> Column<'s> {
             (FullSample::of_slice(series, &values, i, row.at), &row.stamp)
         })
     }
+}
+
+/// Fills the empty `samples` with those of all `columns` in `range`. Leaves it empty and returns false unless they are floats on which
+/// the replicas agree, so that no stamp matters.
+fn unite_floats(
+    columns: &[Column<'_>],
+    range: TimeRange,
+    buffer: &mut DecodeBuffer,
+    samples: &mut Vec<Sample>,
+) -> bool {
+    if (columns.iter()).any(|c| !c.series.histograms.is_empty() || !c.series.starts.is_empty()) {
+        return false;
+    }
+    samples.reserve(columns.iter().map(|c| c.series.values.len()).sum());
+    for Column { slice, series } in columns {
+        let mut values = series.values.numbers(buffer);
+        for rows in series.rows.runs() {
+            let own;
+            (own, values) = values.split_at(rows.len());
+            let points = slice.rows[rows.start as usize..].iter().zip(own);
+            samples.extend(points.map(|(row, value)| Sample {
+                at: row.at,
+                value: *value,
+            }));
+        }
+    }
+    samples.sort_by_key(|sample| sample.at);
+    samples.truncate(samples.partition_point(|sample| sample.at <= range.end()));
+    samples.drain(..samples.partition_point(|sample| sample.at < range.start()));
+
+    let mut do_agree = true;
+    samples.dedup_by(|a, b| {
+        do_agree &= a.at != b.at || a.value.to_bits() == b.value.to_bits();
+        a.at == b.at
+    });
+    if !do_agree {
+        samples.clear();
+    }
+    do_agree
 }
 
 /// Appends the union of the samples of all `columns` in `range` to `series`.
