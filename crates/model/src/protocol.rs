@@ -6,6 +6,9 @@ use crate::Millis;
 /// The largest number of days that are sealed together. Imports of old rows cover as many, so that they can copy them as they are.
 pub const MAX_VOLUME_DAYS: i64 = 16;
 
+/// The time for which a pushed group has one running digest. Replicas are compared by all such buckets that a range touches.
+pub const DIGEST_BUCKET: Millis = Millis::from_seconds(10 * 60);
+
 /// The greatest difference between the clocks of two members.
 pub const CLOCK_MARGIN: Millis = Millis::new(500);
 /// A member waits out a smaller step back of its clock. After a larger one, it continues at the new time.

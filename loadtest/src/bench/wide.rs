@@ -60,6 +60,10 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         if let Some(binaries) = &args.victoria_metrics {
             costs.extend(victoria::measure(binaries, &workload, n).await?);
         }
+        // A later size may fail, after many minutes.
+        for (name, cost) in &costs {
+            print_line(&format!("  {name}: {}", format_number(*cost)));
+        }
         columns.push(costs);
     }
 

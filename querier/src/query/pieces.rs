@@ -1,4 +1,6 @@
-//! Evaluates a range query in pieces of its steps, so that most of them read either the archive or the disks, and cross no move of a shard.
+//! Divides the steps of a range query into pieces, and joins their results.
+//!
+//! Ingesters can aggregate a piece if its samples are in one place. So a query is divided where the archive ends, and where shards have moved.
 use std::{collections::BTreeSet, sync::Arc};
 
 use futures::{StreamExt as _, TryStreamExt as _, future::BoxFuture, stream};

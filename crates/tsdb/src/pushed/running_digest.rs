@@ -7,7 +7,7 @@ use model::{Fingerprint, TimeRange, Timestamp};
 use super::{Point, digest};
 
 /// The width of a bucket in milliseconds.
-const BUCKET_MILLIS: i64 = 10 * 60_000;
+const BUCKET_MILLIS: i64 = model::protocol::DIGEST_BUCKET.as_millis();
 /// The largest number of buckets, which is sufficient for queries over the last day.
 const MAX_BUCKETS: usize = 160;
 

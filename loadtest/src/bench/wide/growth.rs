@@ -50,7 +50,11 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<()> {
 
     let mut table = Table::new(["series", "graph", "large from the start", "grown"]);
     for (kind, job) in [("scraped", "fleet"), ("pushed", "sender")] {
-        for length in [args.duration, SHORT] {
+        for length in [
+            args.duration,
+            Millis::new(args.duration.as_millis() / 2),
+            SHORT,
+        ] {
             let query = Query {
                 text: format!("sum({{job='{job}'}})"),
                 end: grown_at.as_seconds() + length.as_seconds() / 2.0,

@@ -1,18 +1,23 @@
 //! Cuts a range query at the times at which groups have moved to other ingesters.
 //!
 //! History stays where it was written, so no replica has all of a range across a move. Before and after it, one has.
-use std::{collections::BTreeSet, iter::once, sync::Arc};
+use std::{collections::BTreeSet, iter::once, ops::Range, sync::Arc};
 
 use coverage::{Coverage, ShardSet, ShardTimes};
-use model::{Millis, NodeId, Steps, TimeRange, Timestamp, protocol::MAX_VOLUME_DAYS};
+use model::{
+    Millis, NodeId, Steps, TimeRange, Timestamp,
+    protocol::{DIGEST_BUCKET, MAX_VOLUME_DAYS},
+};
 
 use super::assign::{CALL_COST, Group, SEND_COST};
 use crate::read::{Reach, explain::Handling};
 
 /// How far the rows of an ingester reach beyond its coverage: by a handover, a last scrape, or the delay of pushes.
 const MARGIN: Millis = Millis::from_seconds(75);
-/// The most runs of steps between moves that become pieces of their own.
+/// A **calm** run has the steps between two moves. Only this many of the longest become pieces, since each piece looks up all series.
 const MAX_CALM_RUNS: usize = 8;
+/// Merging a shorter run in the querier takes less time than a piece of its own.
+const MIN_CALM: Millis = Millis::from_seconds(15 * 60);
 /// The lengths of volumes in days. Replicas of a pushed group are compared by whole blocks, which end with their volume at the latest.
 const VOLUME_DAYS: [i64; 3] = [1, 4, MAX_VOLUME_DAYS];
 
@@ -60,21 +65,34 @@ impl Moves {
         (!times.is_empty()).then_some(Self { times, has_pushed })
     }
 
+    /// Returns the time around a move in which the former and the new owners do not pass as equal.
+    fn troubled(&self, at: Timestamp) -> Range<Timestamp> {
+        let (start, end) = (at - MARGIN, at + MARGIN);
+        if self.has_pushed {
+            start.floor(DIGEST_BUCKET)..end.floor(DIGEST_BUCKET) + DIGEST_BUCKET
+        } else {
+            start..end
+        }
+    }
+
     /// Divides the steps of a query, so that only those whose input crosses a move need a merge.
     pub(super) fn divide(&self, reach: Reach) -> Vec<Steps> {
         let (before, after) = (reach.before + MARGIN, reach.after + MARGIN);
         let (first, end) = (reach.steps.start(), reach.steps.last() + Millis::new(1));
-        let starts = once(first).chain(self.times.iter().map(|at| first.max(*at + before)));
-        let ends = self
-            .times
-            .iter()
-            .map(|at| end.min(*at - after))
+        let troubled = self.times.iter().map(|at| self.troubled(*at));
+        let starts = once(first).chain(
+            troubled
+                .clone()
+                .map(|time| first.max(time.end + reach.before)),
+        );
+        let ends = troubled
+            .map(|time| end.min(time.start - reach.after))
             .chain([end]);
         // Each piece reads its whole window, which must not outweigh its steps.
         let mut calm = Vec::from_iter(
             starts
                 .zip(ends)
-                .filter(|(start, end)| *end - *start > before + after),
+                .filter(|(start, end)| *end - *start > MIN_CALM.max(before + after)),
         );
         calm.sort_by_key(|(start, end)| *start - *end);
         calm.truncate(MAX_CALM_RUNS);
@@ -136,6 +154,7 @@ mod tests {
             starts("sum(x)", 600, &[100, 110, 300], false),
             [0, 97, 117, 297, 307]
         );
+        assert_eq!(starts("sum(x)", 30, &[15], false), [0]);
         assert_eq!(starts("sum(rate(x[1d]))", 600, &[100], false), [0]);
     }
 
@@ -143,7 +162,7 @@ mod tests {
     fn pushed_groups_are_also_cut_at_the_volume_of_a_move() {
         assert_eq!(
             starts("sum(x)", 4000, &[2000], true),
-            [0, 1437, 1997, 2007, 2887]
+            [0, 1437, 1988, 2015, 2887]
         );
     }
 
