@@ -228,13 +228,7 @@ impl Tsdb {
                 .into_iter()
                 .for_each(|day| db.times.note_inactive_day(day));
         }
-        if !db.families.stored_days().is_empty() {
-            // After a crash, the time range may lack the newest blocks, which are older than `now`.
-            db.head.invalidate_digests(now.max(db.times.latest()));
-        }
-        if let Some(stored) = db.times.range() {
-            db.head.hide_until(stored.end());
-        }
+        db.distrust_loaded_head(now);
         Ok(db)
     }
 
@@ -244,11 +238,6 @@ impl Tsdb {
         let held = |all: &Archiving| all.first_kept(expired_until, &self.pending_days());
         let first_kept = self.archiving.as_ref().map_or(expired_until, held);
         self.times.set_horizon(first_kept, horizon.writable_since());
-    }
-
-    /// Records that the archive lacks rows with `slots`. A write calls it before it stores them, and again when they are visible.
-    fn end_numbers(&self, slots: impl Iterator<Item = Timestamp>) -> Result<(), TsdbError> {
-        (self.archiving.as_ref()).map_or(Ok(()), |all| all.end_numbers(slots))
     }
 
     /// Returns true if pushed samples may be older than the newest of their series.

@@ -2,6 +2,7 @@
 pub(super) mod archiving;
 pub(super) mod arrivals;
 pub(super) mod changes;
+pub(super) mod commit;
 pub(super) mod counters;
 pub(super) mod damage;
 pub(super) mod families;

@@ -313,6 +313,7 @@ fn earlier_formats_are_read_and_closed_to_their_releases() {
 mod archived;
 mod churn;
 mod clock;
+mod commit;
 mod concurrent;
 mod damage;
 mod deleted_labels;

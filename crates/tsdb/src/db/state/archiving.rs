@@ -147,7 +147,7 @@ impl Archiving {
     }
 
     /// Ends the numbers of the hours and days of `slots`.
-    pub(crate) fn end_numbers(
+    pub(super) fn end_numbers(
         &self,
         slots: impl Iterator<Item = Timestamp>,
     ) -> Result<(), TsdbError> {

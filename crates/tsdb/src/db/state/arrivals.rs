@@ -91,20 +91,9 @@ impl Arrivals {
         Ok(Self(Mutex::new(all)))
     }
 
-    /// Puts the record into `batch` that samples with timestamps in `sampled` need if they arrive at `now`. The caller
-    /// passes it to [`Arrivals::confirm`] when the batch is written.
-    pub(crate) fn stage_push(
-        &self,
-        now: Timestamp,
-        sampled: TimeRange,
-        batch: &mut Batch,
-    ) -> Option<Arrival> {
-        let arrival = Arrival::of_push(now, sampled)?;
-        self.stage(arrival, batch)
-    }
-
-    /// Puts the record `arrival` into `batch`, unless another one covers it.
-    pub(crate) fn stage(&self, arrival: Arrival, batch: &mut Batch) -> Option<Arrival> {
+    /// Puts the record `arrival` into `batch`, unless another one covers it. The caller passes the result to
+    /// [`Arrivals::confirm`] when the batch is written.
+    pub(super) fn stage(&self, arrival: Arrival, batch: &mut Batch) -> Option<Arrival> {
         let is_covered = self.0.lock().iter().any(|known| known.covers(&arrival));
         (!is_covered).then(|| {
             batch.put(META, arrival.key(), []);
@@ -113,8 +102,10 @@ impl Arrivals {
     }
 
     /// Adds records that were written.
-    pub(crate) fn confirm(&self, new: impl IntoIterator<Item = Arrival>) {
-        self.0.lock().extend(new);
+    pub(super) fn confirm(&self, new: Vec<Arrival>) {
+        if !new.is_empty() {
+            self.0.lock().extend(new);
+        }
     }
 
     /// Returns the records of samples that arrived in `range`.
@@ -193,9 +184,9 @@ mod tests {
         let arrivals = Arrivals::load(&store).unwrap();
         let push = |now: i64, sampled| {
             let (now, mut batch) = (Timestamp::from_millis(now * MINUTE), Batch::new());
-            let staged = arrivals.stage_push(now, sampled, &mut batch);
+            let staged = Arrival::of_push(now, sampled).and_then(|a| arrivals.stage(a, &mut batch));
             store.write(batch).unwrap();
-            arrivals.confirm(staged);
+            arrivals.confirm(Vec::from_iter(staged));
             staged.is_some()
         };
         assert!(!push(1000, minutes(985, 1014)));

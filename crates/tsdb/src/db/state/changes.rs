@@ -1,9 +1,7 @@
 //! Remembers how far into the past recent writes have reached, so that callers know which cached results are still valid.
 use std::collections::VecDeque;
 
-use model::{Changes, DataVersion, Millis, Outcome, Timestamp};
-
-use crate::group::HeadRow;
+use model::{Changes, DataVersion, Millis, Outcome, RowHeader, Timestamp};
 
 /// Slots are rounded down to multiples of this many milliseconds.
 const RESOLUTION: i64 = 1000;
@@ -31,21 +29,19 @@ impl ChangeLog {
         }
     }
 
-    /// Records a new row of a scraped group.
-    pub(crate) fn record_row(&mut self, HeadRow { header, values, .. }: &HeadRow) {
+    /// Records a new row of a scraped group, whose explicit timestamps begin at `oldest`.
+    pub(super) fn record_row(&mut self, header: &RowHeader, oldest: Option<Timestamp>) {
         // The time of such a row lies long before its slot, which must not count as the lag of all rows.
         if header.stamp.outcome == Outcome::End {
             return self.record(header.at.min(header.slot));
         }
-        let oldest = values
-            .oldest_time()
-            .map_or(header.at, |time| time.min(header.at));
+        let oldest = oldest.map_or(header.at, |time| time.min(header.at));
         self.max_lag = self.max_lag.max(header.slot - oldest);
         self.record(header.slot);
     }
 
     /// Records a change of the rows from `slot` on. The caller has made the change visible, or holds the lock of its group.
-    pub(crate) fn record(&mut self, slot: Timestamp) {
+    pub(super) fn record(&mut self, slot: Timestamp) {
         let slot = slot
             .as_millis()
             .div_euclid(RESOLUTION)

@@ -140,6 +140,9 @@ impl Families {
 
     /// Writes `batch` and creates its column families where necessary.
     pub(crate) fn write(&self, mut batch: Batch) -> Result<(), TsdbError> {
+        if batch.is_empty() {
+            return Ok(());
+        }
         let families: BTreeSet<&str> = batch.changes().map(|(family, _)| family).collect();
         let (mut days, mut groups, mut watched) = (Vec::new(), Vec::new(), Vec::new());
         for family in families {

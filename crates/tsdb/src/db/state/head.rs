@@ -215,7 +215,7 @@ impl Head {
     }
 
     /// Records that pushed samples up to `until` were stored which no page knows.
-    pub(crate) fn hide_until(&self, until: Timestamp) {
+    pub(super) fn hide_until(&self, until: Timestamp) {
         let mut hidden = self.hidden.lock();
         *hidden = Hidden {
             version: hidden.version + 1,

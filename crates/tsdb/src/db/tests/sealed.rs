@@ -7,7 +7,7 @@ use store::{Batch, KeyRange, Store};
 use super::*;
 use crate::{PushedSamples, volume::Volume};
 
-mod graft;
+pub(super) mod graft;
 mod inventory;
 mod pieces;
 mod random;

@@ -20,9 +20,10 @@ use crate::{
     block::BlockHead,
     codec::DecodeError,
     db::{
-        EXPLICIT_BEFORE, Tsdb,
+        Tsdb,
         state::{
             archiving::hours_of,
+            commit::Change,
             damage::unless_corrupt,
             stored_block::BlockId,
             volumes::{OpenVolume, groups_entry},
@@ -221,7 +222,7 @@ fn publish(
     let (family, index) = (volume.family(), IndexId::Volume(volume));
     // Readers that have begun keep the old list, and so ignore the new blocks, whose series they have not selected.
     let (mut listed, mut series) = (listed.to_vec(), PresentSeries::default());
-    let mut labels_by_group = BTreeMap::new();
+    let (mut labels_by_group, mut slots) = (BTreeMap::new(), Vec::new());
     for incoming in &mut groups {
         let group = incoming.inspector.group;
         listed.push(group);
@@ -230,15 +231,13 @@ fn publish(
         }
         for (id, head) in incoming.heads.drain(..) {
             add_block(&mut series, id, &head);
-            db.times.extend(head.slots().start());
-            db.times.extend(head.slots().end());
+            slots.push((group, head.slots()));
             outcome.n_rows += head.sealed.as_ref().map_or(0, |s| s.rows.len() as u64);
             outcome.n_samples += head.sealed.as_ref().map_or(0, |s| s.n_samples);
         }
         db.head
             .add_to_catalog(incoming.labels.iter().flat_map(Labels::iter));
         labels_by_group.insert(group, &incoming.labels);
-        db.head.invalidate_digest(group, volume.range().end());
     }
     let _turn = db.turns.for_group(series.largest());
     let mut labels = |group, _, ordinals: &RoaringBitmap| {
@@ -252,16 +251,17 @@ fn publish(
     listed.sort();
     let (key, value) = groups_entry(&listed);
     batch.put(&family, key, value);
-    db.times.save_range(&*db.store)?;
-    db.end_numbers(hours_of(volume.days()))?;
-    db.families.write(batch)?;
-    db.families.day_lookups.invalidate(index);
-    db.families.volumes.publish(volume);
-    db.head.hide_until(volume.range().end());
-    db.changes
-        .lock()
-        .record(volume.range().start() - EXPLICIT_BEFORE);
-    db.end_numbers(hours_of(volume.days()))
+    let change = Change::Received {
+        groups: &slots,
+        hours: &hours_of(volume.days()).collect(),
+        arrivals: &[],
+    };
+    db.commit(&change, batch, |batch| {
+        db.families.write(batch)?;
+        db.families.day_lookups.invalidate(index);
+        db.families.volumes.publish(volume);
+        Ok(())
+    })
 }
 
 /// Returns the volume of `days`, which is created if no other one has any of them. Returns `None` if it cannot take groups that were

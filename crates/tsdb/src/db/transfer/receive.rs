@@ -16,10 +16,10 @@ use crate::{
     activity::MAX_SILENCE,
     block::{Compression, compacted_order},
     db::{
-        EXPLICIT_BEFORE, Tsdb,
+        Tsdb,
         state::{
-            archiving::hours_with, arrivals::Arrival, head::dictionary_ids::first_position,
-            stored_block::BlockId,
+            archiving::hours_with, arrivals::Arrival, commit::Change,
+            head::dictionary_ids::first_position, stored_block::BlockId,
         },
         upkeep::seal::has_ended,
     },
@@ -57,8 +57,8 @@ struct PendingTransfer {
     dictionaries: HashMap<DictionaryId, Dictionary>,
     /// Which of them each group and day has used last.
     last_used: HashMap<(GroupKey, i64), DictionaryId>,
-    /// The slots of all rows.
-    slots: Option<TimeRange>,
+    /// The slots of the rows of each group and day.
+    slots: Vec<(GroupKey, TimeRange)>,
     /// The starts of the hours that have rows.
     hours: BTreeSet<Timestamp>,
     outcome: TransferOutcome,
@@ -129,25 +129,20 @@ impl Tsdb {
             let _turn = self.turns.for_group(n_series.unwrap_or(0));
             // Nothing else may add to an index, delete samples or drop days meanwhile.
             let _transfers = self.transfers.lock();
-            let slots = slices.iter().filter_map(|slice| slice.rows.first());
-            let first = slots.map(|row| row.slot).min();
             let pushed = slices.iter().filter(|slice| slice.group.is_pushed());
             let last_pushed = Vec::from_iter(
                 pushed.filter_map(|slice| Some((slice.group, slice.rows.last()?.at))),
             );
             let outcome = self.store_slices(slices, arrivals, find_new);
             for (key, last) in last_pushed {
-                self.head.hide_until(last);
                 if last >= self.times.now() - MAX_SILENCE
                     && let Some(group) = self.head.pushed_group(key)
                 {
                     group.lock().n_unrecalled += 1;
                 }
             }
+            // A transfer that has failed before its commit must end, too.
             self.head.dictionary_ids.lock().end_transfer();
-            if let Some(first) = first {
-                self.changes.lock().record(first - EXPLICIT_BEFORE);
-            }
             outcome?
         };
         // Rows that were skipped must be durable, too.
@@ -174,38 +169,29 @@ impl Tsdb {
             series: BTreeMap::new(),
             dictionaries: HashMap::new(),
             last_used: HashMap::new(),
-            slots: None,
+            slots: Vec::new(),
             hours: BTreeSet::new(),
             outcome: TransferOutcome::default(),
         };
         for slice in slices {
             let received = find_new(slice)?;
-            if let Some(last) = received.new.last() {
-                self.head
-                    .invalidate_digest(received.group, received.rows[*last].slot);
-            }
             let day = |row: &usize| FamilyKind::Blocks.span_at(received.rows[*row].slot);
             for new in received.new.chunk_by(|a, b| day(a) == day(b)) {
                 self.stage_day(&mut transfer, &received, day(&new[0]), new)?;
             }
         }
         self.stage_index_entries(&mut transfer)?;
-        let staged = arrivals.iter();
-        let staged = staged.filter_map(|a| self.arrivals.stage(*a, &mut transfer.batch));
-        let staged: Vec<Arrival> = staged.collect();
-        if transfer.batch.is_empty() {
-            return Ok(transfer.outcome);
-        }
-        if let Some(slots) = transfer.slots {
-            self.times.extend(slots.start());
-            self.times.extend(slots.end());
-            // Before the rows, so that a crash leaves none outside of the range.
-            self.times.save_range(&*self.store)?;
-        }
-        self.end_numbers(transfer.hours.iter().copied())?;
-        self.families.write(transfer.batch)?;
-        self.end_numbers(transfer.hours.iter().copied())?;
-        self.arrivals.confirm(staged);
+
+        let change = Change::Received {
+            groups: &transfer.slots,
+            hours: &transfer.hours,
+            arrivals,
+        };
+        self.commit(&change, transfer.batch, |batch| {
+            let written = self.families.write(batch);
+            self.head.dictionary_ids.lock().end_transfer();
+            written
+        })?;
         Ok(transfer.outcome)
     }
 
@@ -305,7 +291,6 @@ impl Tsdb {
         let columns: Vec<&(Labels, Column)> = columns.collect();
         let labels: Vec<Labels> = columns.iter().map(|(labels, _)| labels.clone()).collect();
         let dictionary = self.received_dictionary(transfer, *group, day, &labels)?;
-        self.times.note_inactive_day(day);
         self.head
             .add_to_catalog(labels.iter().flat_map(Labels::iter));
         let ordinals = Vec::from_iter(dictionary.find_all(&labels));
@@ -384,7 +369,7 @@ impl Tsdb {
             transfer.outcome.n_samples += n_samples;
         }
         let slots = TimeRange::between(rows[new[0]].slot, rows[new[new.len() - 1]].slot);
-        transfer.slots = Some(transfer.slots.map_or(slots, |all| all.union(slots)));
+        transfer.slots.push((*group, slots));
         transfer
             .hours
             .extend(hours_with(new.iter().map(|row| rows[*row].slot)));

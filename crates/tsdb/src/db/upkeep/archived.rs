@@ -76,11 +76,6 @@ impl Tsdb {
         Ok(sealed + self.families.unsealed_bytes(&(day..day + 1))?)
     }
 
-    /// Makes cached results invalid from `since` on, since the archive has changed.
-    pub fn record_archive_change(&self, since: Timestamp) {
-        self.changes.lock().record(since);
-    }
-
     fn each_stored_day(&self) -> impl Iterator<Item = i64> + use<> {
         let stored = self.families.stored_days().into_iter();
         stored.flat_map(|(days, _)| days)

@@ -6,7 +6,11 @@ use store::{Batch, Store};
 
 use super::seal::Sealing;
 use crate::{
-    db::{MAX_AHEAD, Tsdb, read::store_reader::ReadPurpose, state::stored_block::StoredBlock},
+    db::{
+        MAX_AHEAD, Tsdb,
+        read::store_reader::ReadPurpose,
+        state::{commit::Change, stored_block::StoredBlock},
+    },
     error::TsdbError,
     keys::{FamilyKind, META},
     volume::{IndexId, Volume, range_of_days},
@@ -153,10 +157,9 @@ impl Tsdb {
             }
         }
         if !batch.is_empty() {
-            self.head.invalidate_digests(until);
-            self.families.write_synced(batch)?;
-            self.changes.lock().record(Timestamp::MIN);
-            self.times.min_time.fetch_max(until.as_millis(), Relaxed);
+            self.commit(&Change::Trimmed { until }, batch, |batch| {
+                self.families.write_synced(batch)
+            })?;
             self.store.compact(&family)?;
             self.build_index(IndexId::Day(day))?;
         }
@@ -172,16 +175,19 @@ impl Tsdb {
     ) -> Result<usize, TsdbError> {
         let (range, unsealed) = (range_of_days(days), self.families.of_days(days));
         self.abandon_job(sealing, range)?;
-        self.head.invalidate_digests(range.end());
-        for (kind, span) in &unsealed {
-            self.families.remove(&kind.family(*span))?;
-            if *kind == FamilyKind::Series {
-                self.head.forget_labels_of(*span);
-            }
-        }
-        volume.map_or(Ok(()), |volume| self.families.remove_volume(volume))?;
-        self.changes.lock().record(Timestamp::MIN);
-        self.end_numbers(days.clone().map(|day| FamilyKind::Blocks.start(day)))?;
+        self.commit(
+            &Change::Dropped { days: days.clone() },
+            Batch::new(),
+            |_| {
+                for (kind, span) in &unsealed {
+                    self.families.remove(&kind.family(*span))?;
+                    if *kind == FamilyKind::Series {
+                        self.head.forget_labels_of(*span);
+                    }
+                }
+                volume.map_or(Ok(()), |volume| self.families.remove_volume(volume))
+            },
+        )?;
         Ok(unsealed.len() + 2 * usize::from(volume.is_some()))
     }
 }

@@ -29,6 +29,7 @@ use crate::{
         Tsdb,
         read::store_reader::ReadPurpose,
         state::{
+            commit::Change,
             families::written_days::WrittenDays,
             volumes::{groups_entry, sealing_key},
         },
@@ -264,11 +265,12 @@ impl Tsdb {
         self.end_job(volume)?;
         // The end of the job must outlive a damaged log, or a start would repeat the job without its sources.
         self.store.compact(META)?;
-        self.families.volumes.publish(volume);
-        if let Some(since) = job.since {
-            self.head.invalidate_digests(since);
-            self.times.min_time.fetch_max(since.as_millis(), Relaxed);
-            self.changes.lock().record(Timestamp::MIN);
+        match job.since {
+            None => self.families.volumes.publish(volume),
+            Some(until) => self.commit(&Change::Trimmed { until }, Batch::new(), |_| {
+                self.families.volumes.publish(volume);
+                Ok(())
+            })?,
         }
         state.writes.retain(|day, _| !unchanged.contains(day));
         state.absorbed.extend(unchanged);

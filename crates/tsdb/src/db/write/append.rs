@@ -6,7 +6,7 @@ use store::Batch;
 
 use super::dormant::wake;
 use crate::{
-    db::{Tsdb, explicit_times},
+    db::{Tsdb, explicit_times, state::commit::Change},
     dictionary::PendingLabels,
     error::TsdbError,
     group::{Group, HeadRow, Placement},
@@ -177,7 +177,6 @@ impl Tsdb {
         values: PackedRow,
     ) -> Result<AppendOutcome, TsdbError> {
         self.leave_future(group, &header)?;
-        self.end_numbers([header.slot].into_iter())?;
         let mut batch = Batch::new();
         let staged = self.stage_row(group, header, values, &mut batch);
         let staged = staged.inspect_err(|_| {
@@ -186,16 +185,18 @@ impl Tsdb {
         let Some(staged) = staged else {
             return Ok(AppendOutcome::Ignored);
         };
-        if let Err(error) = self.families.write(batch) {
-            self.head
-                .generations
-                .lock()
-                .remove(staged.row.generation, 1);
-            return Err(error);
+
+        let oldest = staged.row.values.oldest_time();
+        let (generation, mut is_written) = (staged.row.generation, false);
+        let outcome = self.commit(&Change::Scraped { header, oldest }, batch, |batch| {
+            self.families.write(batch)?;
+            is_written = true;
+            Ok(self.insert_row(group, staged))
+        });
+        if !is_written {
+            self.head.generations.lock().remove(generation, 1);
         }
-        let outcome = self.insert_row(group, staged);
-        self.end_numbers([header.slot].into_iter())
-            .map(|()| outcome)
+        outcome
     }
 
     /// Checks a row and puts its record into `batch`. Returns `None` if the existing row of its slot is as good or
@@ -286,9 +287,6 @@ impl Tsdb {
         wake(&self.head, group.current_mut(), |ordinal| {
             row.values.has(ordinal)
         });
-        self.times.extend(row.header.at);
-        self.times.note_active_row(row.header.slot);
-        self.changes.lock().record_row(&row);
         self.counters.rows.fetch_add(1, Relaxed);
         let n_samples = row.values.len() as u64;
         self.counters.samples.fetch_add(n_samples, Relaxed);

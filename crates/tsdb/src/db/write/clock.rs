@@ -26,9 +26,7 @@ impl Tsdb {
     /// Flushes all pushed samples, and makes their series forget those from the future. Returns the number of segments.
     pub(crate) fn leave_pushed_future(&self) -> Result<usize, TsdbError> {
         let (now, mut n_segments) = (self.times.now(), 0);
-        // Such a sample may be stored a second time.
-        self.head.invalidate_digests(self.times.latest());
-        self.head.hide_until(self.times.latest());
+        self.distrust_head();
         for group in self.head.all_pushed_groups() {
             let mut group = group.lock();
             n_segments += self.flush_pushed(&mut group, |_| true)?;

@@ -17,6 +17,7 @@ use crate::{
         Tsdb,
         read::{select::GroupSelection, series_labels::SeriesLabels, store_reader::ReadPurpose},
         state::{
+            commit::Change,
             stored_block::{HEAD, StoredBlock},
             tombstones::TombstoneSet,
             volumes::Shelf,
@@ -122,9 +123,10 @@ impl Tsdb {
             self.tombstones
                 .save(&*self.store, tombstone, deletion.number)
         });
-        self.head
-            .invalidate_digests(deletion.range.end().min(self.times.latest()));
-        self.tombstones.finish(saved, deletion.number)
+        let until = deletion.range.end().min(self.times.latest());
+        self.commit(&Change::Deleted { until }, Batch::new(), |_| {
+            self.tombstones.finish(saved, deletion.number)
+        })
     }
 
     /// Adds the current positions of the selected dictionaries to a tombstone.

@@ -21,7 +21,7 @@ impl Head {
     }
 
     /// Invalidates the digests of one group up to `until`. A scraped group has none.
-    pub(crate) fn invalidate_digest(&self, key: GroupKey, until: Timestamp) {
+    pub(in crate::db::state) fn invalidate_digest(&self, key: GroupKey, until: Timestamp) {
         if !key.is_pushed() {
             return;
         }
@@ -33,7 +33,7 @@ impl Head {
     }
 
     /// Invalidates the digests of all groups up to `until`.
-    pub(crate) fn invalidate_digests(&self, until: Timestamp) {
+    pub(in crate::db::state) fn invalidate_digests(&self, until: Timestamp) {
         self.note_undigested(until);
         for group in self.all_pushed_groups() {
             group.lock().digest.invalidate_until(until);

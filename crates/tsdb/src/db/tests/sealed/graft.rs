@@ -17,7 +17,7 @@ fn source() -> Tsdb {
 }
 
 /// What a transfer has sent.
-pub(super) struct Sent {
+pub(in crate::db::tests) struct Sent {
     pub(super) n_sealed: usize,
     pub(super) n_decoded: usize,
     n_new: u64,
@@ -28,7 +28,12 @@ fn parts(export: &mut Export) -> Vec<SealedPart> {
 }
 
 /// Stores an `export` of `range` as an ingester does: sealed groups first, and those that are refused once more as rows.
-pub(super) fn send(mut export: Export, from: &Tsdb, to: &Tsdb, range: TimeRange) -> Sent {
+pub(in crate::db::tests) fn send(
+    mut export: Export,
+    from: &Tsdb,
+    to: &Tsdb,
+    range: TimeRange,
+) -> Sent {
     let (mut grafter, parts) = (Grafter::new(to, from.last_deletion()), parts(&mut export));
     let n_sealed = parts.iter().filter(|part| part.is_last).count();
     let n_grafted: u64 = (parts.chunks(3))

@@ -15,7 +15,11 @@ use super::{
     recall::Recalled,
 };
 use crate::{
-    db::{Tsdb, write::dormant::wake},
+    db::{
+        Tsdb,
+        state::{archiving::hours_with, commit::Change},
+        write::dormant::wake,
+    },
     dictionary::PendingLabels,
     error::{RejectReason, TsdbError},
     keys::FamilyKind,
@@ -200,40 +204,56 @@ impl Tsdb {
     }
 
     /// Writes the batches at once and inserts them into the heads. Restores the groups if the write fails.
-    ///
-    /// Samples that are stored already count as arrived again: another replica may have missed them the first time.
     fn write_pushed(&self, batches: &mut [GroupBatch<'_>]) -> Result<(), TsdbError> {
         let pages = || batches.iter().flat_map(|batch| batch.pages.values());
-        let n_records = pages().filter(|page| !page.points.is_empty()).count();
-        let times = pages().filter_map(|page| page.times);
-        let times = times.reduce(TimeRange::union);
-        let mut writes = Batch::new();
-        let arrival =
-            times.and_then(|t| self.arrivals.stage_push(self.times.now(), t, &mut writes));
-        if n_records == 0 && arrival.is_none() {
-            return Ok(());
+        let (mut n_records, mut new, mut hours) = (0, None, Vec::new());
+        for points in pages().map(|page| &page.points) {
+            let Some((first, last)) = points.first().zip(points.last()) else {
+                continue;
+            };
+            let times = TimeRange::between(first.at, last.at);
+            new = Some(new.map_or(times, |all: TimeRange| all.union(times)));
+            hours.extend(hours_with(
+                points.chunk_by(|a, b| a.at == b.at).map(|row| row[0].at),
+            ));
+            n_records += 1;
         }
-        let noted = self.end_numbers(slots_of(batches));
-        let generation = self.head.generations.lock().add(n_records);
+        hours.dedup();
+        let change = Change::Pushed {
+            new,
+            hours: &hours,
+            arrived: pages()
+                .filter_map(|page| page.times)
+                .reduce(TimeRange::union),
+        };
+        if n_records == 0 {
+            return self.commit(&change, Batch::new(), |batch| self.families.write(batch));
+        }
+
+        let (generation, mut writes) = (self.head.generations.lock().add(n_records), Batch::new());
         let mut stored: Vec<(usize, usize, PendingLabels)> = Vec::new();
         for (b, batch) in batches.iter_mut().enumerate() {
             let labels = batch.encode(generation, &mut writes);
             stored.extend(labels.into_iter().map(|(page, labels)| (b, page, labels)));
         }
-        if let Err(error) = noted.and_then(|()| self.families.write(writes)) {
+        let mut is_written = false;
+        let committed = self.commit(&change, writes, |writes| {
+            self.families.write(writes)?;
+            is_written = true;
+            for (b, page, labels) in stored {
+                let dictionary = &mut batches[b].group.pages[page].dictionary;
+                dictionary.confirm_stored(labels);
+            }
+            for batch in &mut *batches {
+                self.insert_pushed(batch, generation);
+            }
+            Ok(())
+        });
+        if !is_written {
             self.head.generations.lock().remove(generation, n_records);
             batches.iter_mut().for_each(GroupBatch::undo);
-            return Err(error);
         }
-        self.arrivals.confirm(arrival);
-        for (b, page, labels) in stored {
-            let dictionary = &mut batches[b].group.pages[page].dictionary;
-            dictionary.confirm_stored(labels);
-        }
-        for batch in &mut *batches {
-            self.insert_pushed(batch, generation);
-        }
-        self.end_numbers(slots_of(batches))
+        committed
     }
 
     /// Inserts samples into the head after their records were written.
@@ -264,10 +284,6 @@ impl Tsdb {
                 .push(group.sequence + 1);
             is_due |= page.is_due() && !was_due;
             is_large |= page.head.is_large();
-            self.times.extend(points[0].at);
-            self.times.extend(points[points.len() - 1].at);
-            self.times.note_active_row(points[0].at);
-            self.changes.lock().record(points[0].at);
             self.head
                 .backlog
                 .lock()
@@ -446,10 +462,4 @@ fn sort_into_rows(points: &mut Vec<Point>) {
         *points = transposed;
     }
     points.sort_by_key(|point| (point.at, point.ordinal));
-}
-
-/// Iterates over the times of all new samples.
-fn slots_of<'b>(batches: &'b [GroupBatch<'_>]) -> impl Iterator<Item = Timestamp> + 'b {
-    let pages = batches.iter().flat_map(|batch| batch.pages.values());
-    pages.flat_map(|page| &page.points).map(|point| point.at)
 }
