@@ -9,6 +9,7 @@
 //! The systems run with their default settings. Only the ratios within one run are meaningful, as machines differ.
 
 mod backtest;
+mod block;
 mod compliance;
 mod dataset;
 mod disk;
@@ -19,9 +20,11 @@ mod kubernetes;
 mod logins;
 mod otlp;
 mod packs;
+mod pods;
 mod push;
 mod query;
 mod receiver;
+mod report;
 mod restart;
 mod scraper;
 mod send;
@@ -54,6 +57,8 @@ pub enum Command {
     Jitter(jitter::Args),
     /// Measure the work of a Kubernetes installation: its exporters, rules and dashboards.
     Kubernetes(kubernetes::Args),
+    /// Measure queries that take one metric from thousands of pods: in the head, in today's blocks and in a sealed day.
+    Pods(pods::Args),
     /// Measure the costs of remote write: CPU per sample, bytes written and stored.
     Push(push::Args),
     /// Measure the latency and CPU time of dashboard queries, and compare the results.
@@ -162,6 +167,7 @@ pub async fn run(command: Command) -> anyhow::Result<()> {
         Command::Ingest(args) => ingest::run(args).await,
         Command::Jitter(args) => jitter::run(args).await,
         Command::Kubernetes(args) => kubernetes::run(args).await,
+        Command::Pods(args) => pods::run(args).await,
         Command::Push(args) => push::run(args).await,
         Command::Query(args) => query::run(args).await,
         Command::Send(args) => send::run(args).await,

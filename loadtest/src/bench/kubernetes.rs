@@ -9,7 +9,6 @@ mod equality;
 mod exporters;
 mod grafana;
 mod page;
-mod report;
 mod server;
 mod signal;
 mod trial;
@@ -23,6 +22,7 @@ use model::Millis;
 
 use self::{cluster::Cluster, server::Exporters, trial::Trial, workload::Workload};
 use super::{
+    report,
     server::Server,
     system::{Installation, System},
 };

@@ -10,7 +10,6 @@ use bytes::Bytes;
 use harness::{Api, Cluster, Wait, equal, free_address};
 use model::Timestamp;
 use serde_json::Value;
-use tokio::process::Command;
 
 use super::system::{Installation, System};
 use crate::{
@@ -77,7 +76,7 @@ impl Receiver {
         fs::create_dir_all(&dir)?;
         fs::write(dir.join("prometheus.yml"), text)?;
         let flags = [&["--querier-arg=--web.enable-remote-write-receiver"], flags].concat();
-        let command = Command::new(pleiades.binary());
+        let command = pleiades.program();
         let cluster =
             Cluster::start_within(MAX_START_TIME, free_address(), command, &dir, &flags).await?;
         Ok(Self {

@@ -2,10 +2,11 @@
 use std::{
     fmt, io,
     path::{Path, PathBuf},
+    sync::Arc,
 };
 
 use anyhow::{Context as _, bail};
-use harness::ServerCommand;
+use harness::{ServerCommand, ShiftedClock};
 use tokio::process::Command;
 
 /// A monitoring system.
@@ -67,6 +68,8 @@ pub(super) struct Installation {
     binary: PathBuf,
     /// The version that the binary or its package reports.
     pub(super) version: String,
+    /// The clock of its processes, unless that is the real one.
+    clock: Option<Arc<ShiftedClock>>,
 }
 
 impl Installation {
@@ -104,12 +107,26 @@ impl Installation {
             system,
             binary,
             version,
+            clock: None,
         })
     }
 
     /// Returns the path of the binary.
     pub(super) fn binary(&self) -> &Path {
         &self.binary
+    }
+
+    /// Gives the processes that are started from now on another clock.
+    pub(super) fn set_clock(&mut self, clock: ShiftedClock) {
+        self.clock = Some(Arc::new(clock));
+    }
+
+    /// Returns a command that runs the binary without arguments.
+    pub(super) fn program(&self) -> Command {
+        match &self.clock {
+            Some(clock) => clock.command(&self.binary),
+            None => Command::new(&self.binary),
+        }
     }
 
     /// Creates the directory of the system in `work` unless it exists, and writes the configuration `text`.
@@ -123,7 +140,7 @@ impl Installation {
     /// Returns the command that runs the system with its default settings in a `folder` from [`Self::prepare`].
     pub(super) fn command(&self, folder: &Path) -> ServerCommand {
         let (config, data) = (folder.join("prometheus.yml"), folder.join("data"));
-        let command = Command::new(&self.binary);
+        let command = self.program();
         match self.system {
             System::Pleiades => ServerCommand::pleiades(command, &config, &data),
             System::Prometheus => ServerCommand::prometheus(command, &config, &data),

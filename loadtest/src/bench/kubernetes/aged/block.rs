@@ -1,12 +1,11 @@
 //! Writes a history as blocks of Prometheus. Only the index of one block and the samples of one series are in memory.
-use std::{fs, ops::Range, path::Path};
+use std::{ops::Range, path::Path};
 
 use anyhow::Context as _;
-use blocks::BlockWriter;
-use model::{Millis, TimeRange, Timestamp};
-use remote::query::{decode_frames, frames};
+use model::{Millis, Timestamp};
 
 use super::history::{History, SeriesPlan, split};
+use crate::bench::block::write_block;
 
 /// The longest blocks that Prometheus compacts with its default retention.
 pub(super) const LENGTH: Millis = Millis::from_seconds(18 * 3600);
@@ -48,31 +47,16 @@ fn write(
     range: &Range<Timestamp>,
     parent: &Path,
 ) -> anyhow::Result<usize> {
-    // Decimal digits are a valid ULID.
-    let ulid = format!("{:026}", range.start.as_millis());
-    let folder = parent.join(&ulid);
     plans.sort_unstable_by(|a, b| a.labels.cmp(&b.labels));
-    fs::create_dir_all(folder.join("chunks"))?;
-    let mut block = BlockWriter::new(Box::new(move |name| {
-        Ok(Box::new(fs::File::create(folder.join(name))?))
-    }));
-    for plan in &plans {
-        // The frames of remote read have the chunks in the encoding of blocks.
-        for series in decode_frames(&frames(&plan.labels, &plan.generate(range), 0, usize::MAX))? {
-            let chunks = series.chunks.iter();
-            block.add(
-                &series.labels,
-                chunks.map(|one| (one.range, &one.bytes[..])),
-            )?;
-        }
-    }
-    let times = TimeRange::new(range.start, range.end - Millis::new(1))?;
-    Ok(block.finish(&ulid, times)? as usize)
+    write_block(plans.iter().map(|plan| plan.generate(range)), range, parent)
 }
 
 #[cfg(test)]
 mod tests {
-    use std::collections::{BTreeMap, BTreeSet};
+    use std::{
+        collections::{BTreeMap, BTreeSet},
+        fs,
+    };
 
     use blocks::{Chunks, Index};
     use model::{Labels, Series, is_stale_nan};

@@ -17,8 +17,9 @@ use super::{
 };
 use crate::{
     bench::{
-        kubernetes::{report::Costs, server::n_targets, trial::Trial},
+        kubernetes::{server::n_targets, trial::Trial},
         receiver::{Receiver, stored_bytes},
+        report::Costs,
         system::System,
     },
     print_line,

@@ -1,0 +1,176 @@
+//! Measures queries that take one metric from thousands of pods, wherever its samples lie.
+//!
+//! ```text
+//! |──────── a sealed day ────────|──── today's blocks ────|─ head ─| the clock of Pleiades
+//! ```
+//!
+//! The two days are in the past. Pleiades gets a shifted clock, so that each part stays where it is.
+mod contestant;
+mod history;
+mod scraped;
+
+use std::{
+    num::NonZeroU32,
+    path::{Path, PathBuf},
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context as _, ensure};
+use harness::Query;
+use model::{Millis, Timestamp};
+
+use self::{
+    contestant::Contestant,
+    history::{History, INTERVAL},
+};
+use super::{
+    SystemArgs,
+    receiver::Receiver,
+    report::{Costs, table},
+    server::Server,
+    system::System,
+};
+use crate::{duration, print_line, usage::ThreadTimes};
+
+/// The names and texts of the queries.
+const QUERIES: [(&str, &str); 5] = [
+    ("count(up)", "count(up)"),
+    ("up == 0", "up == 0"),
+    ("rates", "sum by (namespace) (rate(m0_total[5m]))"),
+    (
+        "one namespace",
+        "sum by (pod) (rate(m0_total{namespace='n7'}[5m]))",
+    ),
+    ("one pod", "sum(rate(m0_total{seat='7'}[5m]))"),
+];
+const HOUR: Millis = Millis::from_seconds(3600);
+/// Queries end this long before their part does, since they read a little beyond their range.
+const MARGIN: Millis = Millis::from_seconds(600);
+/// The step of the graph of a day.
+const LONG_STEP: Millis = Millis::from_seconds(120);
+/// A query is repeated for at least this time and this many times. The median counts.
+const MIN_TIME: Duration = Duration::from_millis(500);
+const MIN_RUNS: usize = 3;
+
+/// Arguments of `bench pods`.
+#[derive(Clone, Debug, clap::Args)]
+pub struct Args {
+    #[command(flatten)]
+    systems: SystemArgs,
+    /// The number of pods that run at any time.
+    #[arg(long, default_value = "5000")]
+    pods: NonZeroU32,
+    /// The number of series of each pod, beside `up`.
+    #[arg(long, default_value = "20")]
+    series: NonZeroU32,
+    /// The time after which a pod is replaced, at least 1h.
+    #[arg(long, default_value = "6h", value_parser = duration)]
+    lifetime: Millis,
+    /// Also measure three ingesters with two copies.
+    #[arg(long)]
+    cluster: bool,
+    /// Keep the histories in this directory, where later runs with the same pods find them.
+    #[arg(long)]
+    keep: Option<PathBuf>,
+}
+
+pub(super) async fn run(args: Args) -> anyhow::Result<()> {
+    ensure!(args.lifetime >= HOUR, "--lifetime must be at least 1h");
+    let mut servers = Vec::new();
+    for installed in args.systems.find().await? {
+        let is_pleiades = installed.system == System::Pleiades;
+        servers.push(Server::Single(installed.clone()));
+        servers.extend((args.cluster && is_pleiades).then_some(Server::Cluster(installed)));
+    }
+    let work = args.systems.work_dir()?;
+    let kept = args
+        .keep
+        .as_deref()
+        .map_or(Ok(work.path().join("kept")), std::path::absolute)?;
+    let history = History::new(args.pods.get(), args.series.get(), args.lifetime, &kept)?;
+
+    let mut columns = Vec::new();
+    for server in &servers {
+        print_line(&format!("{server} …"));
+        let costs = measure(Contestant::new(server, &history, &kept), work.path()).await;
+        columns.push(costs.with_context(|| format!("measure {server}"))?);
+    }
+    print_line(&format!(
+        "CPU ms, {} pods x {} series:\n\n{}",
+        args.pods,
+        args.series,
+        table(&servers, &columns)
+    ));
+    Ok(())
+}
+
+async fn measure(contestant: Contestant<'_>, work: &Path) -> anyhow::Result<Costs> {
+    let history = contestant.history;
+    let mut costs = Costs::from([("disk, MB".to_owned(), contestant.load().await? as f64 / 1e6)]);
+    let receiver = contestant.start_copy(work).await?;
+
+    // Each part has its name, its end, and the length of its longest graph.
+    let parts = [
+        ("head", history.end() - INTERVAL, None),
+        (
+            "blocks",
+            history.head_start() - MARGIN,
+            Some(history.head_start() - history.today()),
+        ),
+        (
+            "sealed",
+            history.today() - MARGIN,
+            Some(history.today() - history.start),
+        ),
+    ];
+    for (part, end, longest) in parts {
+        check(&receiver, history, end).await?;
+        let ranges = [
+            Some(("instant", None)),
+            Some(("hour", Some((HOUR, INTERVAL)))),
+            longest.map(|length| ("day", Some((length - HOUR, LONG_STEP)))),
+        ];
+        for (length, range) in ranges.into_iter().flatten() {
+            for (name, text) in QUERIES {
+                let query = Query {
+                    text: text.to_owned(),
+                    end: end.as_seconds(),
+                    range,
+                };
+                let millis = cpu_millis(&receiver, &query).await?;
+                costs.push((format!("{part}, {length}: {name}"), millis));
+            }
+        }
+    }
+    let peak = receiver.total(|usage| usage.peak_rss_bytes as f64 / f64::from(1 << 20))?;
+    costs.push(("peak memory, MiB".to_owned(), peak));
+    receiver.stop().await?;
+    Ok(costs)
+}
+
+/// Fails unless the system has each scrape of the hour before `end`.
+async fn check(receiver: &Receiver, history: &History, end: Timestamp) -> anyhow::Result<()> {
+    let n_scrapes = i64::from(history.n_seats) * HOUR.as_millis() / INTERVAL.as_millis();
+    (receiver.wait_for_value("sum(count_over_time(up[1h]))", end, n_scrapes as f64)).await
+}
+
+/// Returns the median CPU time that all processes take for `query`.
+async fn cpu_millis(receiver: &Receiver, query: &Query) -> anyhow::Result<f64> {
+    let (pids, began, mut costs) = (receiver.processes.pids()?, Instant::now(), Vec::new());
+    while costs.len() < MIN_RUNS || began.elapsed() < MIN_TIME {
+        let before = ThreadTimes::of(&pids)?;
+        let answer = receiver.client.answer(query).await?;
+        costs.push(ThreadTimes::of(&pids)?.millis_since(&before));
+        ensure!(
+            answer["warnings"].is_null(),
+            "{query}: {}",
+            answer["warnings"]
+        );
+        ensure!(
+            !answer["data"]["result"][0].is_null(),
+            "{query} has no result"
+        );
+    }
+    costs.sort_by(f64::total_cmp);
+    Ok(costs[costs.len() / 2])
+}
