@@ -1,9 +1,9 @@
 //! Aggregates the groups of one replica. Each is read when the evaluation reaches it, so that only a few are in memory.
 //!
-//! Groups that may have series in common form a **bundle**, and are merged first.
+//! Groups that may have series in common form a **bundle**, and are merged first. The others are read in **batches**.
 use std::{collections::BTreeMap, ops::Range, sync::OnceLock};
 
-use model::{GroupKey, GroupSlice, TimeRange, Windows};
+use model::{GroupKey, GroupSlice, Series, TimeRange, Windows};
 use promql::{
     Check, Clock, EvalError, Plan,
     partial::Partial,
@@ -14,6 +14,15 @@ use crate::{Merged, Slices, expand::Rows, n_omitted, n_samples};
 
 /// Reading a series takes about as long as evaluating this many samples, and as many again for each hour of its range.
 const SAMPLES_PER_READ: usize = 32;
+
+/// A batch has at most this many series, unless it is a single group.
+const BATCH_SERIES: u64 = 128;
+
+/// Passes the series of each of some groups in a selection to its last argument, in their order.
+pub type ReadBatch<'g> =
+    dyn Fn(usize, &[GroupKey], &mut GroupVisitor<'_>) -> Result<(), EvalError> + Sync + 'g;
+/// Receives the series of a group, or `None` if the group must be opened.
+pub type GroupVisitor<'v> = dyn FnMut(Option<&[Series]>) -> Result<(), EvalError> + 'v;
 
 /// A group that was opened. Each call passes the same series to its argument, in one or more slices.
 pub type GroupReader<'g> =
@@ -38,7 +47,9 @@ pub struct Groups<'g, R> {
     pub is_nested: bool,
     /// Returns the number of series that the index lists for a selection and a group.
     pub n_series: &'g (dyn Fn(usize, GroupKey) -> u64 + Sync),
-    /// Opens a group that stands alone, in a selection.
+    /// Reads groups that stand alone.
+    pub read_batch: &'g ReadBatch<'g>,
+    /// Opens such a group in a selection.
     pub read: R,
     /// Reads a group of a bundle.
     pub read_whole: &'g ReadWhole<'g>,
@@ -79,7 +90,12 @@ where
     } else {
         plan.cuts_of(groups.selection)
     };
-    let parts = parts(groups.keys.len(), groups.bundle_sizes)?;
+    let sides = plan.sides_of(groups.selection);
+    let n_series = Vec::from_iter(groups.keys.iter().map(|key| {
+        let of_side = |side: &usize| (groups.n_series)(*side, *key);
+        sides.iter().map(of_side).sum()
+    }));
+    let parts = parts(&n_series, groups.bundle_sizes)?;
     let side = |selection: usize| Side {
         selection,
         windows: plan.selections[selection].windows,
@@ -87,12 +103,11 @@ where
         range: plan.selections[selection].range,
         check,
         sizes: vec![OnceLock::new(); groups.keys.len()],
-        kept: (cuts.len() > 1).then(|| parts.iter().map(|_| OnceLock::new()).collect()),
+        kept: (cuts.len() > 1).then(|| groups.keys.iter().map(|_| OnceLock::new()).collect()),
         parts: &parts,
     };
-    let sides = plan.sides_of(groups.selection).into_iter();
     let source = Sides(
-        sides
+        (sides.into_iter())
             .map(|selection| (selection, side(selection)))
             .collect(),
     );
@@ -118,33 +133,55 @@ where
     })
 }
 
-/// Divides the indexes of `n_groups` into those of each bundle and of each other group.
-fn parts(n_groups: usize, bundle_sizes: &[u32]) -> Result<Vec<Range<usize>>, EvalError> {
-    let (mut parts, mut next) = (Vec::with_capacity(n_groups), 0);
+/// Some groups that one thread reads, by their indexes.
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Part {
+    Bundle(Range<usize>),
+    Batch(Range<usize>),
+}
+
+/// Divides groups that have `n_series` each into their bundles, and the others into batches.
+fn parts(n_series: &[u64], bundle_sizes: &[u32]) -> Result<Vec<Part>, EvalError> {
+    let (mut parts, mut next) = (Vec::new(), 0);
     for size in bundle_sizes.iter().map(|size| *size as usize) {
-        parts.push(next..next + size);
+        // The bundle of a join may have a single group.
+        let part = if size == 1 { Part::Batch } else { Part::Bundle };
+        parts.push(part(next..next + size));
         next += size;
     }
-    parts.extend((next..n_groups).map(|index| index..index + 1));
-    (next <= n_groups)
-        .then_some(parts)
-        .ok_or(EvalError::Indivisible("the bundles exceed the groups"))
+    let others = n_series.get(next..);
+    let others = others.ok_or(EvalError::Indivisible("the bundles exceed the groups"))?;
+
+    let mut room = 0;
+    for (index, n_series) in (next..).zip(others) {
+        match parts.last_mut() {
+            Some(Part::Batch(batch)) if *n_series <= room && batch.end == index => {
+                batch.end += 1;
+                room -= n_series;
+            }
+            _ => {
+                parts.push(Part::Batch(index..index + 1));
+                room = BATCH_SERIES.saturating_sub(*n_series);
+            }
+        }
+    }
+    Ok(parts)
 }
 
 /// The selections of the cuts, by their indexes.
 struct Sides<'s, 'g, R>(BTreeMap<usize, Side<'s, 'g, R>>);
 
-/// A selection with one part for each bundle, and for each other group.
+/// A selection with one part for each bundle and batch.
 struct Side<'s, 'g, R> {
     selection: usize,
     groups: &'s Groups<'g, R>,
     range: TimeRange,
     windows: Option<Windows>,
-    parts: &'s [Range<usize>],
+    parts: &'s [Part],
     check: &'s Check<'s>,
     /// The sizes of the groups that were read.
     sizes: Vec<OnceLock<GroupSize>>,
-    /// The groups that were opened, if there are several cuts: `sum(x) / count(x)` must see the same rows twice.
+    /// The groups and bundles that were opened, by their first index, if there are several cuts: `sum(x) / count(x)` must see the same rows twice.
     kept: Option<Vec<OnceLock<Result<OpenPart<'g>, EvalError>>>>,
 }
 
@@ -221,13 +258,48 @@ impl<'g, R: Fn(usize, GroupKey) -> ReadResult<'g>> Side<'_, 'g, R> {
     }
 
     fn visit_part(&self, part: usize, visit: &mut SeriesVisitor<'_>) -> Result<(), EvalError> {
-        let temporary = OnceLock::new();
-        let place = self.kept.as_ref().map_or(&temporary, |kept| &kept[part]);
-        let (indexes, mut size) = (&self.parts[part], GroupSize::default());
         let visit: &mut SeriesVisitor<'_> = &mut |series| {
             (self.check)(0)?;
             visit(series)
         };
+        match self.parts[part].clone() {
+            Part::Bundle(indexes) => self.visit_opened(indexes, visit),
+            Part::Batch(mut indexes) if self.kept.is_some() => {
+                indexes.try_for_each(|index| self.visit_opened(index..index + 1, visit))
+            }
+            Part::Batch(indexes) => self.visit_batch(indexes, visit),
+        }
+    }
+
+    fn visit_batch(
+        &self,
+        mut indexes: Range<usize>,
+        visit: &mut SeriesVisitor<'_>,
+    ) -> Result<(), EvalError> {
+        let keys = &self.groups.keys[indexes.clone()];
+        (self.groups.read_batch)(self.selection, keys, &mut |group| {
+            let index = indexes.next().expect("each group is passed once");
+            let Some(all) = group else {
+                return self.visit_opened(index..index + 1, visit);
+            };
+            self.sizes[index].get_or_init(|| GroupSize {
+                n_series: all.len() as u64,
+                n_samples: all.iter().map(|series| series.samples.len() as u64).sum(),
+                n_omitted: 0,
+            });
+            all.iter().try_for_each(&mut *visit)
+        })
+    }
+
+    /// Opens and visits a group or a bundle.
+    fn visit_opened(
+        &self,
+        indexes: Range<usize>,
+        visit: &mut SeriesVisitor<'_>,
+    ) -> Result<(), EvalError> {
+        let temporary = OnceLock::new();
+        let place = (self.kept.as_ref()).map_or(&temporary, |kept| &kept[indexes.start]);
+        let mut size = GroupSize::default();
         match place
             .get_or_init(|| self.open(indexes.clone()))
             .as_ref()

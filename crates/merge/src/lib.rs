@@ -47,7 +47,9 @@ use promql::{
     source::{SelectionSize, SeriesVisitor},
 };
 
-pub use aggregate::{Aggregated, GroupReader, Groups, ReadWhole, SliceVisitor, aggregate};
+pub use aggregate::{
+    Aggregated, GroupReader, GroupVisitor, Groups, ReadBatch, ReadWhole, SliceVisitor, aggregate,
+};
 use expand::Rows;
 use sample::finish;
 use shared::SharedSeries;

@@ -1,4 +1,6 @@
 //! Summaries of what an ingester has of a group. They show which replica has the result of merging all replicas.
+use std::ops::Range;
+
 use xxhash_rust::xxh3::{xxh3_64, xxh3_64_with_seed};
 
 use crate::{
@@ -124,6 +126,17 @@ impl RowRun {
                 stamp,
                 is_in_range,
             }),
+        }
+    }
+
+    /// Like [`Self::push`] for each of some `rows` of `run`, in constant time.
+    pub fn push_all(runs: &mut Vec<Self>, run: &Self, mut rows: Range<u32>, is_in_range: bool) {
+        // After three rows, the last of `runs` has their interval.
+        for row in rows.by_ref().take(3) {
+            Self::push(runs, run.slot(row), run.stamp, is_in_range);
+        }
+        if let Some(last) = runs.last_mut() {
+            last.n_rows += rows.len() as u32;
         }
     }
 

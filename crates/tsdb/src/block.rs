@@ -17,6 +17,7 @@ mod order;
 mod ordinal_set;
 mod rows;
 mod sealed;
+mod slot_runs;
 pub(crate) mod summary;
 mod weight;
 
@@ -35,6 +36,7 @@ pub(crate) use self::{
     ordinal_set::OrdinalSet,
     rows::PackedRows,
     sealed::SealedHead,
+    slot_runs::SlotRuns,
     weight::Weight,
 };
 use crate::{
@@ -263,6 +265,42 @@ impl BlockHead {
     pub(crate) fn narrow_to(&mut self, rows: Range<usize>) {
         self.window = rows;
         self.lazy = true;
+    }
+
+    /// Restricts reading to the rows with times in `range` where possible. Returns the index of the first one and their times, or `None` if
+    /// the times of the block do not ascend.
+    pub(crate) fn narrow_to_times(
+        &mut self,
+        range: TimeRange,
+    ) -> Option<(usize, impl Iterator<Item = Timestamp>)> {
+        let (start, end) = (range.start(), range.end());
+        let (packed, headers): (&[i64], &[RowHeader]) = match &self.sealed {
+            Some(sealed) => {
+                let times = sealed.rows.are_in_order.then_some(&sealed.rows.times)?;
+                self.window = times.partition_point(|at| *at < start.as_millis())
+                    ..times.partition_point(|at| *at <= end.as_millis());
+                (&times[self.window.clone()], &[])
+            }
+            None => {
+                let rows = Some(&self.rows).filter(|rows| rows.is_sorted_by(|a, b| a.at < b.at))?;
+                self.window = rows.partition_point(|row| row.at < start)
+                    ..rows.partition_point(|row| row.at <= end);
+                (&[], &rows[self.window.clone()])
+            }
+        };
+        let times = packed.iter().copied().map(Timestamp::from_millis);
+        Some((
+            self.window.start,
+            times.chain(headers.iter().map(|row| row.at)),
+        ))
+    }
+
+    /// Returns the slots and stamps of all rows, unless they are irregular.
+    pub(crate) fn slot_runs(&self) -> Option<SlotRuns> {
+        match &self.sealed {
+            Some(sealed) => SlotRuns::of(&sealed.rows.headers_in(0..sealed.rows.len())),
+            None => SlotRuns::of(&self.rows),
+        }
     }
 
     /// Returns the approximate size in memory.

@@ -10,7 +10,7 @@
 //! 3. groups, by ascending key;
 //! 4. the tombstones;
 //! 5. one of the other locks of the head, such as the index;
-//! 6. the replacement of an index, the written days of the [`Families`], their names, and then one of their caches.
+//! 6. the replacement of an index, the written days of the [`Families`], their names, and then their list or one of their caches.
 //!
 //! Damage, archiving, arrivals, changes, volumes, open transfers and grafted groups have locks under which no other one is taken.
 mod read;
@@ -33,7 +33,7 @@ pub(crate) use self::state::families::slots_around;
 pub use self::{
     read::{
         group::Needs,
-        pinned::{OpenGroup, PinnedSelection},
+        pinned::{FloatReader, OpenGroup, PinnedSelection},
         select::Selection,
     },
     state::{
@@ -229,6 +229,11 @@ impl Tsdb {
                 .for_each(|day| db.times.note_inactive_day(day));
         }
         db.distrust_loaded_head(now);
+        // The time range has the slots of all rows, but not their explicit timestamps.
+        let latest = now.max(db.times.latest());
+        db.families
+            .unsealed
+            .limit_inherited(latest + EXPLICIT_AFTER);
         Ok(db)
     }
 

@@ -15,6 +15,7 @@ use crate::{
 };
 
 use self::label_sets::LabelSets;
+pub(crate) use self::label_sets::Reducer;
 
 const VERSION: u8 = 1;
 /// The largest number of label sets that are stored under one key.
@@ -79,24 +80,50 @@ impl Dictionary {
         self.label_sets.get(ordinal.0 as usize, &mut String::new())
     }
 
-    /// Returns those of `ordinals` that exist, with their label sets. These are [reduced](LabelSets::reducer) if there are `names`.
+    /// Returns those of `ordinals` that exist, with their label sets. These are [reduced](LabelSets::reduced) if there are `names`.
     pub(crate) fn labels_of(
         &self,
         ordinals: &RoaringBitmap,
         names: Option<&[&str]>,
     ) -> Vec<(u32, Labels)> {
-        let (mut buffer, mut found) = (String::new(), Vec::with_capacity(ordinals.len() as usize));
-        let mut reducer = names.map(|names| self.label_sets.reducer(names));
-        for ordinal in ordinals {
-            let labels = match &mut reducer {
-                Some(reduced) => reduced(ordinal as usize),
-                None => self.label_sets.get(ordinal as usize, &mut buffer),
-            };
-            if let Some(labels) = labels {
-                found.push((ordinal, labels));
-            }
-        }
+        let mut found = Vec::with_capacity(ordinals.len() as usize);
+        found.extend(self.labels_with(ordinals, names, &mut Reducer::default()));
         found
+    }
+
+    /// Like [`Self::labels_of`], with the memory of `reducer`.
+    pub(crate) fn labels_with(
+        &self,
+        ordinals: &RoaringBitmap,
+        names: Option<&[&str]>,
+        reducer: &mut Reducer,
+    ) -> impl Iterator<Item = (u32, Labels)> {
+        reducer.reset();
+        ordinals.iter().filter_map(move |ordinal| {
+            Some((
+                ordinal,
+                self.label_sets.reduced(ordinal as usize, names, reducer)?,
+            ))
+        })
+    }
+
+    /// Iterates over the values that `ordinals` have for the label `name`, some of them more than once.
+    pub(crate) fn values(
+        &self,
+        name: &str,
+        ordinals: impl Iterator<Item = Ordinal>,
+    ) -> impl Iterator<Item = &str> {
+        // Most series have the value of the one before, which shows without reading texts.
+        let mut last = None;
+        ordinals.filter_map(move |ordinal| {
+            let pairs = self.pairs(ordinal.0 as usize).next()?;
+            if last.is_some_and(|last| pairs.contains(&last)) {
+                return None;
+            }
+            let found = *pairs.iter().find(|pair| self.pair(**pair).0 == name)?;
+            last = Some(found);
+            Some(self.pair(found).1)
+        })
     }
 
     /// Returns all label sets by ordinal.

@@ -182,6 +182,9 @@ impl GroupKeyRange {
     }
 }
 
+/// The size of the key of a chunk. Most other keys are shorter.
+const USUAL_KEY_BYTES: usize = 32;
+
 /// A key under construction.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Key(Vec<u8>);
@@ -192,7 +195,9 @@ impl Key {
     }
 
     pub(crate) fn tag(tag: u8) -> Self {
-        Self(vec![tag])
+        let mut bytes = Vec::with_capacity(USUAL_KEY_BYTES);
+        bytes.push(tag);
+        Self(bytes)
     }
 
     pub(crate) fn group(mut self, group: GroupKey) -> Self {

@@ -41,8 +41,8 @@ pub use activity::{Activity, is_active};
 pub use codec::DecodeError;
 pub use db::{
     AppendOutcome, Arrival, DamagedRange, DelayedDeletion, DiskShare, EncodedRow, Export, FORMAT,
-    Grafter, InventoryEntry, MAX_AHEAD, MaintenanceStats, Needs, NumberedSpan, OpenGroup,
-    OpenTransfer, Options, OutgoingRow, PinnedSelection, PushOutcome, PushedSamples,
+    FloatReader, Grafter, InventoryEntry, MAX_AHEAD, MaintenanceStats, Needs, NumberedSpan,
+    OpenGroup, OpenTransfer, Options, OutgoingRow, PinnedSelection, PushOutcome, PushedSamples,
     ReceivedSeries, RejectedHistory, RejectedSample, RelayGroup, Retention, SampleIndex,
     SealedPart, Selection, SentSeries, SeriesName, SeriesOrdinals, Stats, StoredDay, Totals,
     TransferOutcome, Tsdb, VerifyReport, explicit_times,

@@ -326,6 +326,7 @@ impl PinnedQuery {
             is_nested: division.is_nested,
             read_whole: &|side, key, windows| Ok(pinned[side].read_only_copy(key, windows)?),
             n_series: &|side, key| pinned[side].n_series(key),
+            read_batch: &|side, keys, visit| pinned[side].read_batch(keys, needs(side), visit),
             read: |side: usize, key| pinned[side].open(key, needs(side)),
         };
         let begun = Instant::now();

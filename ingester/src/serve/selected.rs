@@ -2,7 +2,7 @@
 use std::{borrow::Cow, collections::BTreeSet, sync::Arc};
 
 use ::archive::Selection;
-use merge::{GroupReader, SliceVisitor};
+use merge::{GroupReader, GroupVisitor, SliceVisitor};
 use model::{
     GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash, SummaryOptions,
     Windows,
@@ -120,6 +120,21 @@ impl Selected {
                 .read(key, windows.is_some())
                 .ok_or(Unreadable::Archived),
         }
+    }
+
+    /// Passes the series of each of the groups `keys` to an aggregation, or `None` for one that it must [open](Self::open).
+    pub(super) fn read_batch(
+        &self,
+        keys: &[GroupKey],
+        needs: Needs<'_>,
+        visit: &mut GroupVisitor<'_>,
+    ) -> Result<(), EvalError> {
+        let mut floats = match self {
+            Self::Stored(pinned) => Some(pinned.floats(needs)),
+            Self::Archived(..) => None,
+        };
+        (keys.iter())
+            .try_for_each(|key| visit(floats.as_mut().and_then(|floats| floats.read(*key))))
     }
 
     /// Opens a group for an aggregation.

@@ -17,8 +17,27 @@ pub(crate) struct LabelSets {
     sets: Vec<u32>,
     /// For each pair, 1 if its name is `job`, 2 if it is `instance`, and otherwise 0.
     roles: Vec<u8>,
-    /// Whether two label sets differ in `job` or `instance`, which those of most targets do not.
-    has_several_instances: bool,
+    /// The instance of all label sets, unless two differ in `job` or `instance`, which those of most targets do not.
+    only_instance: Option<InstanceHash>,
+}
+
+/// What [`LabelSets::reduced`] remembers of the previous label set, and its scratch space.
+#[derive(Debug, Default)]
+pub(crate) struct Reducer {
+    buffer: String,
+    kept: Vec<u32>,
+    /// The pairs that were kept last, and their label set.
+    last: (Vec<u32>, Option<Labels>),
+    /// The last pair at each position of a set, and whether it is kept.
+    decided: Vec<(u32, bool)>,
+}
+
+impl Reducer {
+    /// Prepares for other label sets, whose pairs have other numbers.
+    pub(super) fn reset(&mut self) {
+        self.last.1 = None;
+        self.decided.clear();
+    }
 }
 
 impl LabelSets {
@@ -59,8 +78,16 @@ impl LabelSets {
     /// Makes a label set of the pairs after the last one.
     fn end_set(&mut self) {
         self.sets.push(self.pairs.len() as u32);
-        self.has_several_instances =
-            self.has_several_instances || self.instance(self.len() - 1) != self.instance(0);
+        if self.len() == 1 {
+            self.only_instance = Some(self.hash_of(self.instance(0)));
+        } else if self.only_instance.is_some() && self.instance(self.len() - 1) != self.instance(0)
+        {
+            self.only_instance = None;
+        }
+    }
+
+    fn hash_of(&self, instance: [Option<u32>; 2]) -> InstanceHash {
+        InstanceHash::new(instance.map(|pair| pair.map_or("", |pair| self.pair(pair).1)))
     }
 
     /// Returns the pairs `job` and `instance` of the label set at `index`.
@@ -78,35 +105,44 @@ impl LabelSets {
         (index < self.len()).then(|| self.texts.labels(self.numbers_of(index), buffer))
     }
 
-    /// Returns a function from an index to the metric name and the labels `names` of its set. A set with another label that begins with
-    /// `__` stays whole.
+    /// Returns the metric name and the labels `names` of the set at `index`, or all its labels without `names`. A set with another label that
+    /// begins with `__` stays whole.
     ///
     /// Neighbors are compared by the numbers of their pairs, and share an equal result.
-    pub(crate) fn reducer(&self, names: &[&str]) -> impl FnMut(usize) -> Option<Labels> {
-        let (mut buffer, mut kept, mut last) =
-            (String::new(), Vec::new(), (Vec::new(), Labels::empty()));
-        // The last pair at each position of a set, and whether it is kept.
-        let mut decided: Vec<(u32, bool)> = Vec::new();
-        move |index| {
-            let numbers = (index < self.len()).then(|| self.numbers_of(index))?;
-            decided.resize(decided.len().max(numbers.len()), (u32::MAX, false));
-            kept.clear();
-            for (number, (known, is_kept)) in numbers.iter().zip(&mut decided) {
-                if known != number {
-                    (*known, *is_kept) = match self.pair(*number).0 {
-                        METRIC_NAME => (*number, true),
-                        name if name.starts_with("__") => return self.get(index, &mut buffer),
-                        name => (*number, names.contains(&name)),
-                    };
-                }
-                kept.extend(is_kept.then_some(*number));
+    pub(crate) fn reduced(
+        &self,
+        index: usize,
+        names: Option<&[&str]>,
+        reducer: &mut Reducer,
+    ) -> Option<Labels> {
+        let Reducer {
+            buffer,
+            kept,
+            last,
+            decided,
+        } = reducer;
+        let Some(names) = names.filter(|_| index < self.len()) else {
+            return self.get(index, buffer);
+        };
+        let numbers = self.numbers_of(index);
+        decided.resize(decided.len().max(numbers.len()), (u32::MAX, false));
+        kept.clear();
+        for (number, (known, is_kept)) in numbers.iter().zip(decided) {
+            if known != number {
+                (*known, *is_kept) = match self.pair(*number).0 {
+                    METRIC_NAME => (*number, true),
+                    name if name.starts_with("__") => return self.get(index, buffer),
+                    name => (*number, names.contains(&name)),
+                };
             }
-            if kept != last.0 {
-                last.1 = self.texts.labels(&kept, &mut buffer);
-                std::mem::swap(&mut last.0, &mut kept);
-            }
-            Some(last.1.clone())
+            kept.extend(is_kept.then_some(*number));
         }
+        if *kept != last.0 {
+            std::mem::swap(&mut last.0, kept);
+            last.1 = None;
+        }
+        let labels = (last.1).get_or_insert_with(|| self.texts.labels(&last.0, buffer));
+        Some(labels.clone())
     }
 
     /// Returns the label sets from `index` on.
@@ -123,20 +159,17 @@ impl LabelSets {
         instances: &mut Vec<InstanceHash>,
     ) {
         let mut last = None;
-        let indexes = indexes
+        let mut indexes = indexes
             .map(|index| index as usize)
             .filter(|index| *index < self.len());
-        for index in indexes.take(if self.has_several_instances {
-            usize::MAX
-        } else {
-            1
-        }) {
+        if let Some(only) = self.only_instance {
+            return instances.extend(indexes.next().map(|_| only));
+        }
+        for index in indexes {
             let pairs = self.instance(index);
             // Most series have the instance of the one before, which shows without reading texts.
             if last.replace(pairs) != Some(pairs) {
-                instances.push(InstanceHash::new(
-                    pairs.map(|pair| pair.map_or("", |pair| self.pair(pair).1)),
-                ));
+                instances.push(self.hash_of(pairs));
             }
         }
     }

@@ -8,6 +8,7 @@ use model::{
     DynSort as _, GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash,
     Millis, NodeId, SummaryOptions, TimeRange,
 };
+use smallvec::{SmallVec, smallvec};
 
 use crate::read::explain::Handling;
 
@@ -20,11 +21,16 @@ pub(super) const CALL_COST: u64 = 1000;
 const MAX_BUNDLE: usize = 16;
 const MAX_BUNDLED_RANGE: Millis = Millis::from_seconds(8 * 86_400);
 
+/// Some replicas of a group. There are mostly two, and a query has thousands of groups.
+type Nodes = SmallVec<[NodeId; 4]>;
+
 /// What the ingesters have reported about one selection.
 #[derive(Debug, Default)]
 pub(super) struct Survey {
     selection: usize,
-    groups: BTreeMap<GroupKey, Group>,
+    groups: HashMap<GroupKey, Group>,
+    /// The content of the last summary. Those of a single ingester are all the same.
+    last_content: Option<Arc<GroupContent>>,
     instances: Sharing,
     /// Exists while the label sets of all groups are known.
     label_sets: Option<Sharing>,
@@ -45,7 +51,7 @@ pub(super) struct Group {
     /// Whether no other group contributes to its results of the inner one of two nested aggregations.
     is_nested: bool,
     pub(super) n_series: u64,
-    replicas: Vec<(NodeId, Arc<GroupContent>)>,
+    replicas: SmallVec<[(NodeId, Arc<GroupContent>); 2]>,
 }
 
 /// One call to an ingester.
@@ -116,9 +122,14 @@ impl Survey {
         if let Some((_, groupings)) = &mut self.groupings {
             groupings.add(summary.group, summary.groupings.iter().map(|hash| hash.0));
         }
+        self.last_content.take_if(|last| **last != summary.content);
+        let content = Arc::clone(
+            self.last_content
+                .get_or_insert_with(|| Arc::new(summary.content)),
+        );
         let group = self.group(summary.group);
         group.n_series = group.n_series.max(summary.n_series);
-        group.replicas.push((node, Arc::new(summary.content)));
+        group.replicas.push((node, content));
     }
 
     /// Adds a group of which the querier has a replica already.
@@ -147,7 +158,7 @@ impl Survey {
             family: key,
             is_nested: false,
             n_series: 0,
-            replicas: Vec::new(),
+            replicas: SmallVec::new(),
         })
     }
 
@@ -202,7 +213,7 @@ impl Group {
     }
 
     /// Returns the ingesters whose replica is the result of merging all replicas.
-    fn best_replicas(&self) -> Vec<NodeId> {
+    fn best_replicas(&self) -> Nodes {
         let is_best =
             |own: &GroupContent| self.replicas.iter().all(|(_, other)| own.includes(other));
         let best = self.replicas.iter().filter(|(_, own)| is_best(own));
@@ -210,7 +221,7 @@ impl Group {
     }
 
     /// Returns the ingesters whose replica no other one includes. Of equal replicas, that is the first by `order`.
-    fn needed_replicas<K: Ord>(&self, order: impl Fn(&NodeId) -> K) -> Vec<NodeId> {
+    fn needed_replicas<K: Ord>(&self, order: impl Fn(&NodeId) -> K) -> Nodes {
         let is_needed = |(node, own): &&(NodeId, Arc<GroupContent>)| {
             !self.replicas.iter().any(|(rival, other)| {
                 other.includes(own) && (order(rival) < order(node) || !own.includes(other))
@@ -265,16 +276,16 @@ pub(super) fn needs_label_sets(groups: &[Group], range: TimeRange) -> bool {
 
 /// A bundle, or a group that stands alone.
 struct Unit {
-    groups: Vec<Group>,
+    groups: SmallVec<[Group; 1]>,
     /// The ingesters that have a best replica of each group.
-    best: Vec<NodeId>,
+    best: Nodes,
 }
 
 /// Puts the groups of each bundle together. If no ingester can aggregate all of them, they stand alone and are sent to the querier.
 fn units(groups: Vec<Group>) -> Vec<Unit> {
     let alone = |group: Group| Unit {
         best: group.best_replicas(),
-        groups: vec![group],
+        groups: smallvec![group],
     };
     let (mut units, mut bundles) = (
         Vec::with_capacity(groups.len()),
@@ -294,7 +305,10 @@ fn units(groups: Vec<Group>) -> Vec<Unit> {
             })
         });
         if !best.is_empty() && keys(&groups).count() <= MAX_BUNDLE {
-            units.push(Unit { groups, best });
+            units.push(Unit {
+                groups: groups.into(),
+                best,
+            });
             continue;
         }
         for group in groups {
@@ -329,7 +343,7 @@ pub(super) fn assign(groups: Vec<Group>, is_slow: impl Fn(NodeId) -> bool) -> Ve
             )
         };
         let nodes = match best.iter().copied().min_by_key(order) {
-            Some(node) => vec![node],
+            Some(node) => smallvec![node],
             None => {
                 let needed = groups[0].needed_replicas(order);
                 groups[0].handling = Handling::ReplicasDiffer;

@@ -1,4 +1,5 @@
 //! Compares divided and cached queries with the evaluation over the merge of all replicas.
+mod allocations;
 mod grammar;
 mod history;
 mod ingesters;

@@ -6,21 +6,21 @@ mod pieces;
 mod scan;
 mod selected;
 
-use std::iter::once;
+use std::{iter::once, sync::Arc};
 
 use column::Values;
 use model::{GroupKey, RowHeader, TimeRange};
 
 pub(crate) use self::selected::{Unsealed, Wanted};
 use super::{
-    select::GroupSelection,
+    select::{GroupSelection, ReadView},
     store_reader::{ReadPurpose, StoreReader},
 };
 use crate::{
     db::{
         MAX_SLOT_DISTANCE,
         state::{
-            families::slots_around,
+            families::{head_cache::ListedBlock, slots_around},
             stored_block::{BlockSet, StoredBlock},
             volumes::{OpenVolume, Shelf},
         },
@@ -93,15 +93,43 @@ impl<'r> Cursor<'r> {
 
     /// Iterates over the segments, and then over the blocks that are not sealed.
     pub(crate) fn unsealed(self) -> impl Iterator<Item = Result<StoredBlock, TsdbError>> {
-        let db = self.reader.db;
-        // Most rules read a range that is newer than all blocks.
+        self.within(self.unsealed_families())
+    }
+
+    /// Iterates over the families of segments that may have rows of the group, and then over those of blocks.
+    fn unsealed_families(self) -> impl Iterator<Item = Arc<str>> {
+        let (db, times) = (self.reader.db, self.times());
+        let families = &db.families.unsealed;
+        // Most rules read a range that is newer than all blocks, and than most segments.
         let may_have_rows = move |kind: &FamilyKind| {
-            *kind == FamilyKind::Segments || db.times.has_inactive_data(self.times())
+            (*kind == FamilyKind::Segments || db.times.has_inactive_data(times))
+                && (self.reader.purpose == ReadPurpose::Maintenance
+                    || families.may_reach(*kind, self.group, times.start()))
         };
-        let kinds = [FamilyKind::Segments, FamilyKind::Blocks]
-            .into_iter()
-            .filter(may_have_rows);
-        self.within(kinds.flat_map(move |kind| db.families.of_slots(kind, self.slots())))
+        let kinds = [FamilyKind::Segments, FamilyKind::Blocks].into_iter();
+        (kinds.filter(may_have_rows)).flat_map(move |kind| families.of_slots(kind, self.slots()))
+    }
+
+    /// Calls `visit` with each segment and block that a query with this `view` needs, also the sealed ones, without reading them.
+    pub(crate) fn for_each_listed(
+        self,
+        view: &ReadView,
+        mut visit: impl FnMut(&ListedBlock),
+    ) -> Result<(), TsdbError> {
+        for family in self.unsealed_families() {
+            let all = self.list(&family)?;
+            let known = self
+                .needed(&all)
+                .filter(|block| view.dictionaries.contains_block(block.id));
+            known.for_each(&mut visit);
+        }
+        for volume in view.shelf.with_slots_in(self.slots()) {
+            if volume.may_have(&*self.reader.db.store, self.group) {
+                self.needed(&self.list(&volume.family)?)
+                    .for_each(&mut visit);
+            }
+        }
+        Ok(())
     }
 
     /// Iterates over the blocks in `volume`.
@@ -123,14 +151,6 @@ impl<'r> Cursor<'r> {
             self.blocks_in(family.as_ref())
                 .unwrap_or_else(|error| Box::new(once(Err(error))))
         })
-    }
-
-    /// Returns false if `part` has no row or sample in the range.
-    pub(crate) fn reaches(self, part: &Part) -> bool {
-        match part {
-            Part::Head => self.reader.db.head.may_reach(self.group, self.times()),
-            Part::Stored(block) => block.head.bounds.overlaps(self.times()),
-        }
     }
 
     /// Returns the headers of the rows of `part`. Some may lie outside of the range.

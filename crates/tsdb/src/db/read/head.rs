@@ -157,6 +157,18 @@ impl Head {
         })
     }
 
+    /// Returns the headers of those rows of a scraped group that a query with this `view` reads.
+    pub(super) fn visible_headers(&self, group: GroupKey, view: &ReadView) -> Vec<RowHeader> {
+        let Some(group) = self.group(group) else {
+            return Vec::new();
+        };
+        let (group, mut headers) = (group.lock(), Vec::new());
+        headers.reserve_exact(group.rows.len());
+        let rows = (group.rows.iter()).filter(|row| view.dictionary_of(&group, row).is_some());
+        headers.extend(rows.map(|row| row.header));
+        headers
+    }
+
     /// Returns the headers of the rows of `group`, among them those in `slots`.
     pub(super) fn headers(&self, group: GroupKey, slots: TimeRange) -> Vec<RowHeader> {
         match self.group(group) {

@@ -1,22 +1,20 @@
 //! Selections whose groups are summarized first, and read later if the caller needs them.
 mod content;
+mod floats;
 mod open_group;
 mod sliding;
 mod stored_digest;
 
-use std::{
-    borrow::Cow,
-    collections::{BTreeMap, BTreeSet},
-    sync::OnceLock,
-};
+use std::{borrow::Cow, collections::BTreeSet, ops::Index, sync::OnceLock};
 
 use model::{
     GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash, Millis,
     SummaryOptions, TimeRange, Windows,
 };
 use roaring::RoaringBitmap;
+use smallvec::SmallVec;
 
-pub use self::open_group::OpenGroup;
+pub use self::{floats::FloatReader, open_group::OpenGroup};
 use super::{
     group::{GroupRead, Needs},
     select::{GroupSelection, ReadView, Selection},
@@ -24,7 +22,7 @@ use super::{
     small_queries::MAX_RANGE,
     store_reader::{ReadPurpose, StoreReader},
 };
-use crate::{db::Tsdb, error::TsdbError, pushed::digest, thin::is_exact};
+use crate::{db::Tsdb, error::TsdbError, pushed::digest, row::DictionaryId, thin::is_exact};
 
 /// The samples of a longer range are read again after their digest, since those of all groups may not fit into memory.
 const MAX_KEPT_RANGE: Millis = Millis::from_seconds(6 * 3600);
@@ -36,14 +34,37 @@ const MAX_KEPT_RANGE: Millis = Millis::from_seconds(6 * 3600);
 pub struct PinnedSelection {
     db: Tsdb,
     selector: String,
-    groups: BTreeMap<GroupKey, PinnedGroup>,
+    groups: PinnedGroups,
     range: TimeRange,
     view: ReadView,
+}
+
+/// The groups of a selection. A query looks each one up several times, mostly in their order.
+#[derive(Debug)]
+struct PinnedGroups {
+    /// Ascending.
+    keys: Vec<GroupKey>,
+    values: Vec<PinnedGroup>,
+}
+
+impl PinnedGroups {
+    fn get(&self, key: &GroupKey) -> Option<&PinnedGroup> {
+        Some(&self.values[self.keys.binary_search(key).ok()?])
+    }
+}
+
+impl Index<&GroupKey> for PinnedGroups {
+    type Output = PinnedGroup;
+
+    fn index(&self, key: &GroupKey) -> &PinnedGroup {
+        self.get(key).expect("the group is selected")
+    }
 }
 
 #[derive(Debug)]
 struct PinnedGroup {
     series: GroupSelection,
+    n_series: u64,
     /// The samples of a pushed group, which were read for its summary.
     slice: OnceLock<GroupSlice>,
 }
@@ -62,19 +83,19 @@ impl Selection {
         if let Some(error) = self.errors.pop() {
             return Err(error);
         }
-        let pin = |(key, series)| {
-            (
-                key,
-                PinnedGroup {
-                    series,
-                    slice: OnceLock::new(),
-                },
-            )
+        let pin = |(key, series): (GroupKey, GroupSelection)| {
+            let group = PinnedGroup {
+                n_series: series.values().map(RoaringBitmap::len).sum(),
+                series,
+                slice: OnceLock::new(),
+            };
+            (key, group)
         };
+        let (keys, values) = self.groups.map(pin).unzip();
         Ok(PinnedSelection {
             db: self.db,
             selector: self.selector,
-            groups: self.groups.map(pin).collect(),
+            groups: PinnedGroups { keys, values },
             range: self.range,
             view: self.view,
         })
@@ -84,24 +105,18 @@ impl Selection {
 impl PinnedSelection {
     /// Iterates over the groups with selected series, ascending.
     pub fn groups(&self) -> impl Iterator<Item = GroupKey> {
-        self.groups.keys().copied()
+        self.groups.keys.iter().copied()
     }
 
     /// Returns true if the range is short, and at most `max_series` series are selected.
     pub fn is_small(&self, max_series: u64) -> bool {
-        let series = self.groups.values().flat_map(|group| group.series.values());
-        self.range.end() - self.range.start() <= MAX_RANGE
-            && series.map(RoaringBitmap::len).sum::<u64>() <= max_series
+        let n_series = self.groups.values.iter().map(|group| group.n_series);
+        self.range.end() - self.range.start() <= MAX_RANGE && n_series.sum::<u64>() <= max_series
     }
 
     /// Returns the number of selected series of a group.
     pub fn n_series(&self, key: GroupKey) -> u64 {
-        let series = self
-            .groups
-            .get(&key)
-            .into_iter()
-            .flat_map(|group| group.series.values());
-        series.map(RoaringBitmap::len).sum()
+        self.groups.get(&key).map_or(0, |group| group.n_series)
     }
 
     /// Returns the summary of a group, or `None` if it certainly has no selected sample.
@@ -121,7 +136,9 @@ impl PinnedSelection {
         };
         // Indexes also list series that begin after the range or end before it. Their instances would keep other groups from being aggregated.
         if options.with_instances
-            && !self.intact(key, |reader| self.may_have_samples(key, reader))?
+            && !self.intact(key, |reader| {
+                self.may_have_samples(key, &group.series, reader)
+            })?
         {
             return Ok(None);
         }
@@ -137,7 +154,9 @@ impl PinnedSelection {
             // An ingester that has got the group just after the range would keep the earlier one from standing for it.
             let reaches = options.with_instances
                 || runs.iter().any(|run| run.is_in_range)
-                || self.intact(key, |reader| self.may_have_samples(key, reader))?;
+                || self.intact(key, |reader| {
+                    self.may_have_samples(key, &group.series, reader)
+                })?;
             (reaches && !runs.is_empty()).then_some(GroupContent::Rows(runs))
         } else if options.with_running_digests
             && let Some(digest) =
@@ -170,7 +189,7 @@ impl PinnedSelection {
             label_sets,
             groupings: Vec::new(),
             group: key,
-            n_series: self.n_series(key),
+            n_series: group.n_series,
             instances: instances.transpose()?.unwrap_or_default(),
             content,
         }))
@@ -214,7 +233,7 @@ impl PinnedSelection {
     /// # Errors
     /// An error of the store, or damaged data.
     pub fn read(&self, key: GroupKey) -> Result<Option<Cow<'_, GroupSlice>>, TsdbError> {
-        let Some(PinnedGroup { series, slice }) = self.groups.get(&key) else {
+        let Some(PinnedGroup { series, slice, .. }) = self.groups.get(&key) else {
             return Ok(None);
         };
         if let Some(slice) = slice.get() {
@@ -304,7 +323,7 @@ impl PinnedSelection {
         series: &GroupSelection,
         reader: &StoreReader<'_>,
     ) -> Result<Vec<InstanceHash>, TsdbError> {
-        let (mut instances, mut in_memory) = (Vec::new(), Vec::new());
+        let (mut instances, mut in_memory) = (Vec::new(), SmallVec::<[DictionaryId; 4]>::new());
         self.db.head.for_each_dictionary(key, |dictionary| {
             if let Some(ordinals) = series.get(&dictionary.id) {
                 dictionary.instances(ordinals.iter(), &mut instances);

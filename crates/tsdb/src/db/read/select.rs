@@ -11,7 +11,7 @@ use crate::{
         state::{
             families::{
                 Removals,
-                day_lookups::{Periods, text_of},
+                day_lookups::{Periods, periods_in, text_of},
                 slots_around,
             },
             head::dictionary_ids::KnownDictionaries,
@@ -21,6 +21,7 @@ use crate::{
     },
     dictionary::Dictionary,
     error::{ErrorKind, TsdbError},
+    group::{Group, HeadRow},
     index::{ActiveIndex, SeriesRef, matching},
     row::{DictionaryId, PackedRow},
     table::RowRange,
@@ -55,15 +56,27 @@ pub(crate) struct ReadView {
 impl ReadView {
     /// Returns the time of an instant selector with `windows`, if no deletion and no volume keeps a row of the head from answering it.
     pub(crate) fn latest(&self, windows: Option<Windows>, range: TimeRange) -> Option<Timestamp> {
-        let is_sealed = || {
-            self.shelf
-                .with_slots_in(slots_around(range))
-                .next()
-                .is_some()
-        };
         windows?
             .instant()
-            .filter(|_| self.tombstones.is_empty() && !is_sealed())
+            .filter(|_| self.tombstones.is_empty() && !self.is_sealed(range))
+    }
+
+    /// Returns true if a volume may have samples in `range`.
+    pub(crate) fn is_sealed(&self, range: TimeRange) -> bool {
+        (self.shelf.with_slots_in(slots_around(range)).next()).is_some()
+    }
+
+    /// Returns the dictionary of a `row` in the head of `group`, unless the row is too new for the selection.
+    pub(crate) fn dictionary_of<'g>(
+        &self,
+        group: &'g Group,
+        row: &HeadRow,
+    ) -> Option<&'g Dictionary> {
+        group
+            .dictionary(row.values.dictionary())
+            .filter(|dictionary| {
+                self.dictionaries.contains(dictionary.id) && self.includes(dictionary, &row.values)
+            })
     }
 
     /// Returns false for a row with series that the selection cannot have found. They would seem to be absent from it.
@@ -110,6 +123,26 @@ impl Tsdb {
     /// # Errors
     /// An error of the store, or a damaged index.
     pub fn select(&self, matchers: &[Matcher], range: TimeRange) -> Result<Selection, TsdbError> {
+        // Most pods of a day have no rows near a short range.
+        self.select_in(matchers, range, |index| periods_in(index, range))
+    }
+
+    /// Like [`Self::select`], among all series of the days of `range`, also the deleted ones. It suits a caller that changes the index after each
+    /// look-up, and so would read the periods each time.
+    pub(crate) fn select_by_days(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+    ) -> Result<Selection, TsdbError> {
+        self.select_in(matchers, range, |_| None)
+    }
+
+    fn select_in(
+        &self,
+        matchers: &[Matcher],
+        range: TimeRange,
+        periods: impl Fn(IndexId) -> Periods,
+    ) -> Result<Selection, TsdbError> {
         let index_version = self.head.index.read().version;
         // Read before the data: a tombstone is removed only after the data was rewritten without the deleted samples.
         let view = ReadView {
@@ -123,7 +156,9 @@ impl Tsdb {
             index_version,
         };
         let mut groups = BTreeMap::new();
-        let indexes = self.indexes(&view.shelf, range).map(|index| (index, None));
+        let indexes = self
+            .indexes(&view.shelf, range)
+            .map(|index| (index, periods(index)));
         self.find_active(|index| matching(index, matchers), &mut groups)?;
         let mut errors = self.find_stored(matchers, indexes, &mut groups)?;
         let losses = self
@@ -169,7 +204,10 @@ impl Tsdb {
         let series: Vec<SeriesRef> = index.series_refs(&select(&index)?).collect();
         drop(index);
         // The series of a dictionary mostly follow each other.
-        for run in series.chunk_by(|a, b| (a.group, a.dictionary) == (b.group, b.dictionary)) {
+        let mut runs = Vec::from_iter(series.chunk_by(|a, b| a.dictionary == b.dictionary));
+        // Groups are read in this order, which is faster if their memory has it, too.
+        runs.sort_by_cached_key(|run| run[0].group);
+        for run in runs {
             let selection = groups.entry(run[0].group).or_default();
             let ordinals = selection.entry(run[0].dictionary).or_default();
             let new = run.iter().map(|series| series.ordinal.0);

@@ -181,7 +181,7 @@ impl StoreReader<'_> {
     }
 
     /// Like [`Self::load_labels`], through the cache of queries.
-    fn cached_labels(
+    pub(crate) fn cached_labels(
         &self,
         group: GroupKey,
         id: DictionaryId,

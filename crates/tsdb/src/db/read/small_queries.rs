@@ -6,7 +6,7 @@ use roaring::RoaringBitmap;
 use crate::{
     db::{
         Tsdb,
-        state::families::day_lookups::{Periods, periods_of},
+        state::families::day_lookups::{Periods, periods_in, periods_of},
     },
     index::{is_look_up, matching},
     volume::IndexId,
@@ -28,7 +28,7 @@ impl Tsdb {
     /// select at most `max_series` active and few older series, and the time range is short.
     pub fn is_small_select(&self, matchers: &[Matcher], range: TimeRange, max_series: u64) -> bool {
         range.end() - range.start() <= MAX_RANGE
-            && self.selects_at_most(max_series, matchers, range, |_| None)
+            && self.selects_at_most(max_series, matchers, range, periods_in)
     }
 
     /// Returns true if [`Tsdb::series`] is cheap for `query`.
@@ -37,9 +37,7 @@ impl Tsdb {
             return false;
         };
         query.range.end() - query.range.start() <= MAX_RANGE
-            && self.selects_at_most(MAX_ITEMS as u64, matchers, query.range, |index| {
-                periods_of(index, query.range)
-            })
+            && self.selects_at_most(MAX_ITEMS as u64, matchers, query.range, periods_of)
     }
 
     /// Returns true if `matchers` scan few label values, and select at most `n` series in each index.
@@ -48,26 +46,25 @@ impl Tsdb {
         n: u64,
         matchers: &[Matcher],
         range: TimeRange,
-        periods: impl Fn(IndexId) -> Periods,
+        periods: fn(IndexId, TimeRange) -> Periods,
     ) -> bool {
-        let has_few =
-            |index| match self
-                .families
-                .day_lookups
-                .cached_series(index, periods(index), matchers)
-            {
-                Some(series) => {
-                    series.len() as u64 <= MAX_SERIES
-                        && series.values().map(RoaringBitmap::len).sum::<u64>() <= n
-                }
-                None => {
-                    matchers.iter().all(is_look_up)
-                        && self
-                            .families
-                            .ids_in(index, matchers)
-                            .is_ok_and(|ids| ids.len() <= MAX_SERIES)
-                }
-            };
+        let has_few = |index| match self.families.day_lookups.cached_series(
+            index,
+            periods(index, range),
+            matchers,
+        ) {
+            Some(series) => {
+                series.len() as u64 <= MAX_SERIES
+                    && series.values().map(RoaringBitmap::len).sum::<u64>() <= n
+            }
+            None => {
+                matchers.iter().all(is_look_up)
+                    && self
+                        .families
+                        .ids_in(index, matchers)
+                        .is_ok_and(|ids| ids.len() <= MAX_SERIES)
+            }
+        };
         matchers
             .iter()
             .any(|m| m.op() == MatchOp::Equal && !m.matches_empty())

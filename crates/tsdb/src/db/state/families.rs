@@ -2,6 +2,7 @@
 //! before the data leaves its previous place.
 pub(crate) mod day_lookups;
 pub(crate) mod head_cache;
+pub(crate) mod unsealed;
 pub(crate) mod window_cache;
 pub(crate) mod written_days;
 
@@ -25,8 +26,8 @@ use parking_lot::{Mutex, RwLock};
 use store::{Batch, Change, Entry, Store, StoreError};
 
 use self::{
-    day_lookups::DayLookups, head_cache::HeadCache, window_cache::WindowCache,
-    written_days::WrittenDays,
+    day_lookups::DayLookups, head_cache::HeadCache, unsealed::UnsealedFamilies,
+    window_cache::WindowCache, written_days::WrittenDays,
 };
 use super::volumes::{Shelf, Volumes};
 use crate::{
@@ -48,6 +49,7 @@ pub(crate) struct Removals {
 pub(crate) struct Families {
     pub(crate) store: Arc<dyn Store>,
     names: Mutex<BTreeSet<String>>,
+    pub(crate) unsealed: UnsealedFamilies,
     n_dropped: AtomicU64,
     /// Locked for writing while an index is replaced, since a query would take its absence for a day without series.
     pub(crate) index_replacement: RwLock<()>,
@@ -63,6 +65,7 @@ impl Families {
         let names = store.families()?;
         Ok(Self {
             volumes: Volumes::load(&*store, &names)?,
+            unsealed: UnsealedFamilies::new(&names),
             written: Mutex::default(),
             n_dropped: AtomicU64::new(0),
             names: Mutex::new(names.into_iter().collect()),
@@ -102,19 +105,6 @@ impl Families {
         days.map(IndexId::Day).chain(volumes).collect()
     }
 
-    /// Returns the families of `kind` that may have rows with `slots`.
-    pub(crate) fn of_slots(
-        &self,
-        kind: FamilyKind,
-        slots: TimeRange,
-    ) -> impl Iterator<Item = String> {
-        let wanted = kind.span_at(slots.start())..=kind.span_at(slots.end());
-        self.spans(kind)
-            .into_iter()
-            .filter(move |span| wanted.contains(span))
-            .map(move |span| kind.family(span))
-    }
-
     /// Iterates over the families of segments, then those of blocks, then those on `shelf`, that may have rows with slots in `range`. Those
     /// of blocks are listed when the iteration reaches them, so that a compaction cannot hide rows.
     pub(crate) fn with_slots_in(
@@ -124,7 +114,8 @@ impl Families {
     ) -> impl Iterator<Item = String> {
         let unsealed = [FamilyKind::Segments, FamilyKind::Blocks]
             .into_iter()
-            .flat_map(move |kind| self.of_slots(kind, range));
+            .flat_map(move |kind| self.unsealed.of_slots(kind, range))
+            .map(|family| family.to_string());
         unsealed.chain(shelf.with_slots_in(range).map(|open| open.family.clone()))
     }
 
@@ -134,6 +125,7 @@ impl Families {
         if !families.contains(name) {
             self.store.create_family(name)?;
             families.insert(name.to_owned());
+            self.unsealed.set(&*families);
         }
         Ok(())
     }
@@ -155,6 +147,13 @@ impl Families {
             {
                 groups
                     .extend(changed_groups(&batch, family).map(|group| (family.to_owned(), group)));
+            }
+        }
+        if !groups.is_empty() {
+            for (family, change) in batch.changes() {
+                if let Change::Put((key, _)) = change {
+                    self.unsealed.note_entry(family, key);
+                }
             }
         }
         for day in watched {
@@ -199,8 +198,13 @@ impl Families {
     pub(crate) fn ingest(
         &self,
         family: &str,
-        mut entries: impl Iterator<Item = Result<Entry, StoreError>>,
+        entries: impl Iterator<Item = Result<Entry, StoreError>>,
     ) -> Result<(), TsdbError> {
+        let mut entries = entries.inspect(|entry| {
+            if let Ok((key, _)) = entry {
+                self.unsealed.note_entry(family, key);
+            }
+        });
         let ingested = self.store.ingest(family, &mut entries);
         self.invalidate_family(family);
         Ok(ingested?)
@@ -217,6 +221,7 @@ impl Families {
             self.n_dropped.fetch_add(1, Release);
         }
         if families.remove(name) {
+            self.unsealed.set(&*families);
             self.invalidate_family(name);
         }
         Ok(())

@@ -88,6 +88,9 @@ impl Head {
 
     /// Returns the pushed group `key` if it is in memory.
     pub(crate) fn pushed_group(&self, key: GroupKey) -> Option<Arc<Mutex<PushedGroup>>> {
+        if !key.is_pushed() {
+            return None;
+        }
         self.pushed_groups.read().get(&key).cloned()
     }
 

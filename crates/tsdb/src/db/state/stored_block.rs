@@ -73,6 +73,12 @@ impl BlockId {
         })
     }
 
+    /// Returns the block whose head has `key`, or `None` for any other entry.
+    pub(crate) fn of_head(key: &[u8]) -> Option<Self> {
+        // The byte after the tag and the group tells heads from chunks.
+        Self::from_key(key).filter(|_| key[0] == DATA && key[9] == HEAD)
+    }
+
     /// Returns the key of the summary of the chunk `number`.
     pub(crate) fn summary_key(self, number: u16) -> Vec<u8> {
         self.key(SUMMARY).u16(number).bytes()

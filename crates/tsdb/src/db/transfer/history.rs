@@ -135,7 +135,7 @@ impl Tsdb {
         // What cannot be read is stored again.
         let stored = Matcher::covering(by_labels.keys())
             .into_iter()
-            .flat_map(|matchers| self.select(&matchers, range))
+            .flat_map(|matchers| self.select_by_days(&matchers, range))
             .flatten();
         for slice in stored.flatten().filter(|slice| slice.group.is_pushed()) {
             for column in slice.series {

@@ -203,6 +203,10 @@ impl Replicas for Pins<'_> {
                 Ok(self.pins[side][node].read_only_copy(key, windows).unwrap())
             },
             n_series: &|side, key| self.pins[side][node].n_series(key),
+            read_batch: &|side, keys, visit| {
+                let mut floats = self.pins[side][node].floats(needs(side));
+                keys.iter().try_for_each(|key| visit(floats.read(*key)))
+            },
             read: |side: usize, key| {
                 let group = self.pins[side][node]
                     .open(key, needs(side), u64::MAX)

@@ -11,7 +11,7 @@ use crate::{
         read::store_reader::ReadPurpose,
         state::{
             damage::unless_corrupt,
-            families::head_cache::{Heads, KeptHead, ListedBlock},
+            families::head_cache::{Extent, Heads, KeptHead, ListedBlock},
             stored_block::{CHUNK, HEAD, StoredBlock},
         },
     },
@@ -32,25 +32,23 @@ struct BlockScan<'r> {
     entries: Scan<'r>,
     /// The scan ends at the first block that begins later.
     last_start: Timestamp,
-    /// Whether no block was left out so far.
-    is_complete: bool,
+    /// The first slot of that block, once it is found.
+    next_start: Option<Timestamp>,
+    /// Whether no damaged block was left out so far.
+    is_intact: bool,
 }
 
 impl<'r> Cursor<'r> {
     pub(super) fn blocks_in(self, family: &str) -> Result<Blocks<'r>, TsdbError> {
-        let is_unsealed =
-            FamilyKind::Segments.includes(family) || FamilyKind::Blocks.includes(family);
-        Ok(
-            if self.reader.purpose == ReadPurpose::Query && (is_unsealed || self.group.is_pushed())
-            {
-                Box::new(
-                    self.listed(family)?
-                        .filter_map(move |block| self.load(block).transpose()),
-                )
-            } else {
-                Box::new(self.scan(family, self.last_start())?)
-            },
-        )
+        Ok(match self.reader.purpose {
+            ReadPurpose::Query => Box::new(
+                self.listed(family)?
+                    .filter_map(move |block| self.load(block).transpose()),
+            ),
+            ReadPurpose::Maintenance => {
+                Box::new(self.scan(family, self.times().start(), self.last_start())?)
+            }
+        })
     }
 
     /// Iterates over the blocks in `family` that a query needs. Their heads are not read if their list is cached.
@@ -59,9 +57,13 @@ impl<'r> Cursor<'r> {
         family: &str,
     ) -> Result<impl Iterator<Item = ListedBlock> + use<'r>, TsdbError> {
         let all = self.list(family)?;
+        Ok(Vec::from_iter(self.needed(&all).cloned()).into_iter())
+    }
+
+    /// Iterates over those of `all` blocks of a family that a query needs.
+    pub(super) fn needed(self, all: &[ListedBlock]) -> impl Iterator<Item = &ListedBlock> {
         let first = all.partition_point(|block| block.id.end < self.times().start());
-        Ok((first..all.len())
-            .filter_map(move |i| Some(&all[i]).filter(|block| self.needs(block)).cloned()))
+        all[first..].iter().filter(move |block| self.needs(block))
     }
 
     /// Returns `block` with its head. Returns `None` if that is damaged, or if its rows have moved to a part that the cursor reaches later.
@@ -75,8 +77,8 @@ impl<'r> Cursor<'r> {
                 return Ok(Some(StoredBlock { family, id, head }));
             }
             Some(KeptHead::Stored(head)) => StoredBlock::with_head(&family, id, &head),
-            None => match self.reader.get(&family, &id.key(HEAD).bytes()) {
-                Ok(head) => StoredBlock::with_head(&family, id, &head.unwrap_or_default()),
+            None => match self.reader.get_borrowed(&family, &id.key(HEAD).bytes()) {
+                Ok(head) => StoredBlock::with_head(&family, id, head.as_ref().map_or(&[], |h| h)),
                 Err(error) => Err(error.into()),
             },
         };
@@ -89,19 +91,24 @@ impl<'r> Cursor<'r> {
         Ok(unless_corrupt(decoded)?.map_err(skip).ok())
     }
 
-    fn list(self, family: &str) -> Result<Heads, TsdbError> {
-        let cache = &self.reader.db.families.head_cache;
-        let insert = match cache.get(family, self.group, self.times().start()) {
-            Ok(blocks) => return Ok(blocks),
-            Err(insert) => insert,
-        };
-        // Only a list that reaches the end can be cached. A scraped group has so few blocks that it hardly needs one for old ranges.
+    /// Returns the blocks in `family` that may reach into the range, and perhaps others.
+    pub(super) fn list(self, family: &str) -> Result<Heads, TsdbError> {
+        // The blocks of a pushed group overlap, so its list must reach the end.
         let (last_start, max_bytes) = if self.group.is_pushed() {
             (Timestamp::MAX, MAX_KEPT_BYTES)
         } else {
             (self.last_start(), usize::MAX)
         };
-        let mut scan = self.scan(family, last_start)?;
+        let wanted = Extent {
+            since: self.times().start(),
+            last_start,
+        };
+        let vacancy = match (self.reader.db.families.head_cache).get(family, self.group, wanted) {
+            Ok(blocks) => return Ok(blocks),
+            Err(vacancy) => vacancy,
+        };
+
+        let mut scan = self.scan(family, vacancy.extent.since, vacancy.extent.last_start)?;
         let (mut blocks, mut first_kept, mut n_kept_bytes) = (Vec::new(), 0, 0);
         while let Some(block) = scan.next().transpose()? {
             let block = ListedBlock::from(block);
@@ -115,24 +122,27 @@ impl<'r> Cursor<'r> {
                 first_kept += 1;
             }
         }
-        if scan.is_complete {
-            insert(&blocks);
+        if scan.is_intact {
+            vacancy.fill(&blocks, scan.next_start);
         }
         Ok(blocks.into())
     }
 
-    fn scan(self, family: &str, last_start: Timestamp) -> Result<BlockScan<'r>, TsdbError> {
+    fn scan(
+        self,
+        family: &str,
+        since: Timestamp,
+        last_start: Timestamp,
+    ) -> Result<BlockScan<'r>, TsdbError> {
         let key = |part| Key::tag(DATA).group(self.group).byte(part);
-        let keys = KeyRange::between(
-            key(HEAD).time(self.times().start()).bytes(),
-            key(CHUNK).bytes(),
-        );
+        let keys = KeyRange::between(key(HEAD).time(since).bytes(), key(CHUNK).bytes());
         Ok(BlockScan {
             cursor: self,
             family: Arc::from(family),
             entries: self.reader.scan(family, keys)?,
             last_start,
-            is_complete: true,
+            next_start: None,
+            is_intact: true,
         })
     }
 
@@ -152,9 +162,12 @@ impl<'r> Cursor<'r> {
         } = block;
         slots.overlaps(RowRange::Times(self.times()).slots_of(self.group))
             && self.selection.is_none_or(|selection| {
-                selection
-                    .get(&id.dictionary)
-                    .is_some_and(|wanted| ordinals.iter().any(|ordinal| wanted.contains(*ordinal)))
+                selection.get(&id.dictionary).is_some_and(|wanted| {
+                    ordinals
+                        .iter()
+                        .flat_map(|all| &**all)
+                        .any(|ordinal| wanted.contains(*ordinal))
+                })
             })
             && self
                 .skipped
@@ -170,7 +183,7 @@ impl Iterator for BlockScan<'_> {
         loop {
             match unless_corrupt(StoredBlock::decode(&self.family, self.entries.next()?)) {
                 Ok(Ok(block)) if block.head.slots().start() > self.last_start => {
-                    self.is_complete = false;
+                    self.next_start = Some(block.head.slots().start());
                     return None;
                 }
                 Ok(Ok(mut block)) => {
@@ -180,7 +193,7 @@ impl Iterator for BlockScan<'_> {
                     return Some(Ok(block));
                 }
                 Ok(Err(damage)) => {
-                    self.is_complete = false;
+                    self.is_intact = false;
                     reader.skip_rows(group, FamilyKind::range_of(&self.family), damage);
                 }
                 Err(error) => return Some(Err(error)),

@@ -1,60 +1,64 @@
-//! Identifies what a replica has of a group, without reading its sealed samples.
-use std::sync::Arc;
-
-use model::{GroupKey, RowRun, TimeRange, Timestamp};
+//! Identifies what a replica has of a group, mostly from the lists of its blocks.
+use model::{DynSort as _, GroupKey, RowHeader, RowRun, TimeRange};
 
 use super::PinnedSelection;
 use crate::{
-    block::{PackedRows, SealedHead},
     db::{
-        EXPLICIT_AFTER, EXPLICIT_BEFORE, read::store_reader::StoreReader,
-        state::families::slots_around,
+        EXPLICIT_AFTER, EXPLICIT_BEFORE,
+        read::{
+            cursor::{Cursor, Part},
+            select::GroupSelection,
+            store_reader::StoreReader,
+        },
+        state::families::head_cache::ListedBlock,
     },
     error::TsdbError,
     table::RowRange,
 };
 
+/// Where some rows of a scraped group are.
+enum Source {
+    Head(Vec<RowHeader>),
+    Block(ListedBlock),
+}
+
+impl Source {
+    fn slots(&self) -> TimeRange {
+        match self {
+            Self::Head(rows) => TimeRange::between(rows[0].slot, rows[rows.len() - 1].slot),
+            Self::Block(block) => block.slots,
+        }
+    }
+
+    /// Returns `None` if the block is damaged, or if its rows have moved.
+    fn rows(&self, cursor: Cursor<'_>) -> Result<Option<Vec<RowHeader>>, TsdbError> {
+        Ok(match self {
+            Self::Head(rows) => Some(rows.clone()),
+            Self::Block(block) => {
+                (cursor.load(block.clone())?).map(|block| cursor.headers(Part::Stored(block)))
+            }
+        })
+    }
+}
+
 impl PinnedSelection {
-    /// Returns false if no part of a group with selected series reaches into the range.
+    /// Returns false if no part of a group with the selected `series` reaches into the range.
     pub(super) fn may_have_samples(
         &self,
         key: GroupKey,
+        series: &GroupSelection,
         reader: &StoreReader<'_>,
     ) -> Result<bool, TsdbError> {
-        let cursor = reader
-            .cursor(key, RowRange::Times(self.range))
-            .selecting(&self.groups[&key].series);
-        for part in cursor.parts(&self.view.shelf) {
-            if cursor.reaches(&part?) {
-                return Ok(true);
-            }
+        if self.db.head.may_reach(key, self.range) {
+            return Ok(true);
         }
-        Ok(false)
-    }
-
-    /// Returns the heads of the blocks of a group in volumes that may have data in `range`.
-    fn sealed_heads(
-        &self,
-        key: GroupKey,
-        range: TimeRange,
-        reader: &StoreReader<'_>,
-    ) -> Result<Vec<Arc<SealedHead>>, TsdbError> {
-        let mut all = Vec::new();
-        let cursor = reader
-            .cursor(key, RowRange::Times(range))
-            .selecting(&self.groups[&key].series);
-        for block in self
-            .view
-            .shelf
-            .with_slots_in(slots_around(range))
-            .flat_map(|volume| cursor.sealed(volume))
-        {
-            let head = block?.head;
-            if head.slots().overlaps(slots_around(range)) {
-                all.extend(head.sealed);
-            }
-        }
-        Ok(all)
+        let (cursor, mut reaches) = (reader.cursor(key, RowRange::Times(self.range)), false);
+        cursor
+            .selecting(series)
+            .for_each_listed(&self.view, |block| {
+                reaches |= block.bounds().overlaps(self.range);
+            })?;
+        Ok(reaches)
     }
 
     /// Returns the best row of each slot of a scraped group that may have a sample in the range.
@@ -63,69 +67,85 @@ impl PinnedSelection {
         key: GroupKey,
         reader: &StoreReader<'_>,
     ) -> Result<Vec<RowRun>, TsdbError> {
-        let (db, range, known) = (&self.db, self.range, &self.view.dictionaries);
+        loop {
+            let n_dropped = self.db.families.n_dropped();
+            let (runs, is_whole) = self.listed_row_runs(key, reader)?;
+            // Otherwise a compaction has moved rows, which the next lists have.
+            if is_whole || n_dropped == self.db.families.n_dropped() {
+                return Ok(runs);
+            }
+        }
+    }
+
+    /// Like [`Self::row_runs`]. Also returns whether all blocks that were needed could be read.
+    fn listed_row_runs(
+        &self,
+        key: GroupKey,
+        reader: &StoreReader<'_>,
+    ) -> Result<(Vec<RowRun>, bool), TsdbError> {
+        let range = self.range;
         let slots = TimeRange::between(
             range.start() - EXPLICIT_AFTER,
             range.end() + EXPLICIT_BEFORE,
         );
-        let mut rows = Vec::new();
-        if let Some(group) = db.head.group(key) {
-            let group = group.lock();
-            let head = group
-                .rows
-                .iter()
-                .filter(|row| known.contains(row.values.dictionary()))
-                .filter(|row| {
-                    let dictionary = group.dictionary(row.values.dictionary());
-                    dictionary.is_none_or(|dictionary| self.view.includes(dictionary, &row.values))
-                });
-            rows.extend(head.map(|row| row.header));
-        }
         let times = range.union(TimeRange::at(slots.start()));
-        for block in reader.cursor(key, RowRange::Times(times)).unsealed() {
-            let block = block?;
-            if known.contains_block(block.id) {
-                rows.extend(block.head.rows);
+        let cursor = reader.cursor(key, RowRange::Times(times));
+        let in_head = self.db.head.visible_headers(key, &self.view);
+        let mut sources = Vec::from_iter((!in_head.is_empty()).then_some(Source::Head(in_head)));
+        cursor.for_each_listed(&self.view, |block| {
+            sources.push(Source::Block(block.clone()))
+        })?;
+        sources.dyn_sort_by_key(|source| source.slots().start());
+
+        let (mut runs, mut is_whole, mut rest) = (Vec::new(), true, &sources[..]);
+        while !rest.is_empty() {
+            let overlapping;
+            (overlapping, rest) = rest.split_at(n_overlapping(rest));
+            if let [
+                Source::Block(ListedBlock {
+                    runs: Some(own), ..
+                }),
+            ] = overlapping
+                && own.push_to(&mut runs, slots, range)
+            {
+                continue;
+            }
+            let mut rows = Vec::new();
+            for source in overlapping {
+                let read = source.rows(cursor)?;
+                is_whole &= read.is_some();
+                rows.append(&mut read.unwrap_or_default());
+            }
+            keep_best(&mut rows);
+            for row in rows
+                .iter()
+                .filter(|row| slots.contains(row.slot) || range.contains(row.at))
+            {
+                RowRun::push(&mut runs, row.slot, row.stamp, range.contains(row.at));
             }
         }
-        let (mut runs, first_unsealed) = (Vec::new(), rows.iter().map(|row| row.slot).min());
-        let mut sealed = Vec::new();
-        for head in self.sealed_heads(key, times, reader)? {
-            let all = head.rows.slots_of(0, head.rows.len() - 1);
-            let is_before = first_unsealed.is_none_or(|first| all.end() < first);
-            if sealed.is_empty() && is_before {
-                push_sealed_runs(&mut runs, &head.rows, slots, range);
-            } else {
-                sealed.extend(head.rows.headers(0..head.rows.len()));
-            }
-        }
-        rows.extend(sealed);
-        rows.sort_by_key(|row| row.slot);
-        rows.dedup_by(|row, best| {
-            if row.slot == best.slot && row.stamp.supersedes(&best.stamp) {
-                *best = *row;
-            }
-            row.slot == best.slot
-        });
-        rows.retain(|row| slots.contains(row.slot) || range.contains(row.at));
-        for row in &rows {
-            RowRun::push(&mut runs, row.slot, row.stamp, range.contains(row.at));
-        }
-        Ok(runs)
+        Ok((runs, is_whole))
     }
 }
 
-/// Appends those `rows` to `runs` that have a slot in `slots` or a time in `range`.
-fn push_sealed_runs(runs: &mut Vec<RowRun>, rows: &PackedRows, slots: TimeRange, range: TimeRange) {
-    for (indexes, stamp) in &rows.stamps {
-        for (slot, at) in rows.slots[indexes.clone()]
-            .iter()
-            .zip(&rows.times[indexes.clone()])
-        {
-            let (slot, at) = (Timestamp::from_millis(*slot), Timestamp::from_millis(*at));
-            if range.contains(at) || slots.contains(slot) {
-                RowRun::push(runs, slot, *stamp, range.contains(at));
-            }
+/// Returns how many of `sources`, which ascend by their first slot, overlap the first one directly or through others.
+fn n_overlapping(sources: &[Source]) -> usize {
+    let mut end = sources[0].slots().end();
+    let overlaps = |source: &&Source| {
+        let does_overlap = source.slots().start() <= end;
+        end = end.max(source.slots().end());
+        does_overlap
+    };
+    sources.iter().take_while(overlaps).count()
+}
+
+/// Sorts `rows`, and keeps the best one of each slot.
+fn keep_best(rows: &mut Vec<RowHeader>) {
+    rows.sort_by_key(|row| row.slot);
+    rows.dedup_by(|row, best| {
+        if row.slot == best.slot && row.stamp.supersedes(&best.stamp) {
+            *best = *row;
         }
-    }
+        row.slot == best.slot
+    });
 }

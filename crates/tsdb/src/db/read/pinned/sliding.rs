@@ -61,6 +61,13 @@ struct SlidingRead<'r> {
     key: WindowKey,
 }
 
+/// Returns true for a single window that is worth caching.
+pub(super) fn is_long(windows: &Windows) -> bool {
+    windows.n_steps == 1
+        && windows.width >= MIN_WIDTH
+        && !matches!(windows.statistic, Statistic::Last | Statistic::LastTwo)
+}
+
 impl PinnedSelection {
     /// Returns the thinned series of `group`, or `None` if they must be read without the cache.
     pub(super) fn read_sliding(
@@ -68,11 +75,6 @@ impl PinnedSelection {
         group: GroupKey,
         windows: Option<Windows>,
     ) -> Result<Option<Vec<GroupSlice>>, TsdbError> {
-        let is_long = |window: &Windows| {
-            window.n_steps == 1
-                && window.width >= MIN_WIDTH
-                && !matches!(window.statistic, Statistic::Last | Statistic::LastTwo)
-        };
         let Some(window) =
             windows.filter(|window| is_long(window) && self.n_series(group) <= MAX_SERIES)
         else {

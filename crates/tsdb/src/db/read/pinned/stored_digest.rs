@@ -60,7 +60,12 @@ impl PinnedSelection {
             );
         }
         let mut blocks = Vec::new();
-        for family in self.db.families.of_slots(FamilyKind::Blocks, self.range) {
+        for family in self
+            .db
+            .families
+            .unsealed
+            .of_slots(FamilyKind::Blocks, self.range)
+        {
             blocks.extend(
                 cursor
                     .listed(&family)?

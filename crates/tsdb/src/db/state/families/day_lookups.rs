@@ -41,7 +41,7 @@ pub(crate) struct DayLookups {
     versions: RwLock<HashMap<IndexId, u64>>,
     /// The series that a selector matches.
     series: Cache<Key, Arc<SeriesSet>, Bytes>,
-    /// The same for one matcher. The panels of a dashboard share most of theirs, and those of common labels take longest.
+    /// The same for one matcher, or for some periods. The panels of a dashboard share most of theirs, and those of common labels take longest.
     postings: Cache<Key, Arc<MatcherIds>, Bytes>,
     /// All values of a label.
     values: Cache<Key, Arc<Vec<String>>, Bytes>,
@@ -171,10 +171,30 @@ impl Families {
     ) -> Result<Arc<SeriesSet>, TsdbError> {
         let key = self.day_lookups.key(index, periods, text_of(matchers));
         self.day_lookups.series.get_or_insert_with(&key, || {
-            let (ids, index) = (self.ids_in(index, matchers)?, self.index(index));
-            let ids = index.within(Some(ids), periods)?;
-            index.series(&ids.unwrap_or_default()).map(Arc::new)
+            let ids = self.within(index, periods, self.ids_in(index, matchers)?)?;
+            self.index(index).series(&ids).map(Arc::new)
         })
+    }
+
+    /// Returns those `ids` of `index` that have rows in `periods`.
+    pub(crate) fn within(
+        &self,
+        index: IndexId,
+        periods: Periods,
+        ids: RoaringBitmap,
+    ) -> Result<RoaringBitmap, TsdbError> {
+        if periods.is_none() || ids.is_empty() {
+            return Ok(ids);
+        }
+        let key = self.day_lookups.key(index, periods, String::new());
+        let present = self.day_lookups.postings.get_or_insert_with(&key, || {
+            let stored = self.index(index);
+            let all = stored.all()?;
+            let n_series = all.len() as u32;
+            let ids = stored.within(Some(all), periods)?.unwrap_or_default();
+            Ok::<_, TsdbError>(Arc::new(MatcherIds { ids, n_series }))
+        })?;
+        Ok(ids & &present.ids)
     }
 
     /// Returns the IDs of the series in `index` that match all of `matchers`.
@@ -228,15 +248,22 @@ impl Families {
     }
 }
 
-/// Returns the periods of `index` that may have samples in `range`.
+/// Returns the periods of `index` that may have samples in `range`, or `None` if all may.
+pub(crate) fn periods_in(index: IndexId, range: TimeRange) -> Periods {
+    let all = index.range();
+    let slots = slots_around(range).intersection(all).unwrap_or(all);
+    Some(periods_with(slots)).filter(|periods| *periods != periods_with(all))
+}
+
+/// Like [`periods_in`], for label queries. The index of a day also has deleted series, which are in none of its periods.
 pub(crate) fn periods_of(index: IndexId, range: TimeRange) -> Periods {
+    let all = matches!(index, IndexId::Day(_)).then(|| periods_with(index.range()));
+    periods_in(index, range).or(all)
+}
+
+fn periods_with(slots: TimeRange) -> (i64, i64) {
     let period = |slot| FamilyKind::Segments.span_at(slot);
-    let (all, slots) = (index.range(), slots_around(range));
-    let (first, last) = (slots.start().max(all.start()), slots.end().min(all.end()));
-    let periods = (period(first), period(last));
-    let is_whole = periods == (period(all.start()), period(all.end()));
-    // The index of a day also has deleted series, which are in none of its periods.
-    (!is_whole || matches!(index, IndexId::Day(_))).then_some(periods)
+    (period(slots.start()), period(slots.end()))
 }
 
 #[cfg(test)]

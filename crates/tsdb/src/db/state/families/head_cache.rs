@@ -1,21 +1,29 @@
-//! Caches the list of the blocks of each group, and the decoded heads of the newest ones. Finding them takes a seek in every table file of
+//! Caches the list of the blocks of each group, and their decoded heads while there is room. Finding them takes a seek in every table file of
 //! their family, which is most of the work for a selection with few series per group, such as `up`. A group with many timelines has
 //! hundreds of blocks in a family, of which a query for one pod needs a few.
-use std::{sync::Arc, time::Duration};
+use std::{
+    hash::{Hash, Hasher},
+    sync::Arc,
+    time::Duration,
+};
 
-use model::{GroupKey, TimeRange, Timestamp};
+use model::{GroupKey, Millis, TimeRange, Timestamp};
 use quick_cache::{
-    Weighter,
-    sync::{Cache, GuardResult},
+    DefaultHashBuilder, Equivalent, Weighter,
+    sync::{Cache, DefaultLifecycle, GuardResult, PlaceholderGuard},
 };
 
 use crate::{
-    block::BlockHead,
+    block::{BlockHead, SlotRuns},
     db::state::stored_block::{BlockId, StoredBlock},
 };
 
 /// The size of the cache in bytes.
 const MAX_BYTES: u64 = 32 << 20;
+/// A fuller cache takes only the heads of large groups, so that the lists of thousands of pods fit.
+const MAX_BYTES_FOR_HEADS: u64 = MAX_BYTES / 2;
+/// The number of columns from which on decoding a head takes longer than getting it from the store.
+const MANY_COLUMNS: usize = 2048;
 /// The size of the largest entry in bytes. It holds two hours of a target with 100,000 series.
 const MAX_ENTRY_BYTES: u64 = 4 << 20;
 /// The approximate size of an entry without heads.
@@ -31,7 +39,12 @@ pub(crate) struct ListedBlock {
     pub(crate) family: Arc<str>,
     pub(crate) id: BlockId,
     pub(crate) slots: TimeRange,
-    pub(crate) ordinals: Arc<[u32]>,
+    /// The earliest time of any row or sample.
+    start: Timestamp,
+    /// The columns of a pushed group. A query needs all blocks of a scraped one.
+    pub(crate) ordinals: Option<Arc<[u32]>>,
+    /// The rows of a scraped group, unless they are irregular.
+    pub(crate) runs: Option<SlotRuns>,
     /// The digest of a sealed block.
     pub(crate) digest: Option<u64>,
     /// If this is not kept, it is read again.
@@ -61,7 +74,9 @@ impl From<StoredBlock> for ListedBlock {
             family,
             id,
             slots: head.slots(),
-            ordinals: Arc::clone(&head.ordinals),
+            start: head.bounds.start(),
+            ordinals: id.group.is_pushed().then(|| Arc::clone(&head.ordinals)),
+            runs: (!id.group.is_pushed()).then(|| head.slot_runs()).flatten(),
             digest: head.sealed.as_ref().map(|sealed| sealed.digest),
             head: Some(match head.striped {
                 Some(stored) => KeptHead::Stored(stored),
@@ -72,23 +87,78 @@ impl From<StoredBlock> for ListedBlock {
 }
 
 impl ListedBlock {
+    /// Returns the range from the earliest to the latest time of any row or sample.
+    pub(crate) fn bounds(&self) -> TimeRange {
+        TimeRange::between(self.start, self.id.end)
+    }
+
     fn n_bytes(&self) -> usize {
-        let ordinals = match self.head {
-            Some(KeptHead::Decoded(_)) => 0,
-            _ => size_of_val(&self.ordinals[..]),
+        let ordinals = match (&self.head, &self.ordinals) {
+            (Some(KeptHead::Decoded(_)), _) | (_, None) => 0,
+            (_, Some(ordinals)) => size_of_val(&ordinals[..]),
         };
-        size_of::<Self>() + ordinals + self.head.as_ref().map_or(0, KeptHead::n_bytes)
+        let runs = self.runs.as_ref().map_or(0, SlotRuns::n_bytes);
+        size_of::<Self>() + ordinals + runs + self.head.as_ref().map_or(0, KeptHead::n_bytes)
+    }
+
+    /// Returns the block as the cache keeps it.
+    fn cached(&self, has_room: bool) -> Self {
+        let is_kept = |head: &&KeptHead| match head {
+            // Sealed heads are large, and would displace those that rules need.
+            _ if self.digest.is_some() => false,
+            KeptHead::Decoded(head) => has_room || head.ordinals.len() >= MANY_COLUMNS,
+            KeptHead::Stored(_) => true,
+        };
+        Self {
+            head: self.head.as_ref().filter(is_kept).cloned(),
+            ..self.clone()
+        }
     }
 }
 
-/// The heads by family and group.
+/// The blocks by family and group.
 #[derive(Debug)]
-pub(crate) struct HeadCache(Cache<(String, GroupKey), Entry, Bytes>);
+pub(crate) struct HeadCache(Cache<Key, Entry, Bytes>);
 
-/// All heads of a group in a family that end at `since` or later, ascending by their end.
+#[derive(Clone, Debug, PartialEq, Eq)]
+struct Key(Box<str>, GroupKey);
+
+/// Finds a [`Key`] without an allocation.
+#[derive(Hash)]
+struct KeyRef<'k>(&'k str, GroupKey);
+
+impl Hash for Key {
+    fn hash<H: Hasher>(&self, state: &mut H) {
+        KeyRef(&self.0, self.1).hash(state);
+    }
+}
+
+impl Equivalent<Key> for KeyRef<'_> {
+    fn equivalent(&self, key: &Key) -> bool {
+        self.1 == key.1 && *self.0 == *key.0
+    }
+}
+
+/// Which blocks a list has: those that end at `since` or later, up to the first one that begins after `last_start`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Extent {
+    pub(crate) since: Timestamp,
+    pub(crate) last_start: Timestamp,
+}
+
+impl Extent {
+    fn union(self, other: Self) -> Self {
+        Self {
+            since: self.since.min(other.since),
+            last_start: self.last_start.max(other.last_start),
+        }
+    }
+}
+
+/// Some blocks of a group in a family, ascending by their end.
 #[derive(Clone, Debug)]
 struct Entry {
-    since: Timestamp,
+    extent: Extent,
     heads: Heads,
     n_bytes: u64,
 }
@@ -102,6 +172,39 @@ impl<K> Weighter<K, Entry> for Bytes {
     }
 }
 
+type Place<'c> =
+    PlaceholderGuard<'c, Key, Entry, Bytes, DefaultHashBuilder, DefaultLifecycle<Key, Entry>>;
+
+/// The place of a list that is not cached.
+pub(crate) struct Vacancy<'c> {
+    /// The blocks to list. They include those of the previous list, so that two queries do not displace each other's.
+    pub(crate) extent: Extent,
+    /// `None` if another query is listing them.
+    place: Option<Place<'c>>,
+    cache: &'c HeadCache,
+}
+
+impl Vacancy<'_> {
+    /// Stores `blocks`, unless they have been invalidated meanwhile. `next_start` is the first slot of the block after them.
+    pub(crate) fn fill(self, blocks: &[ListedBlock], next_start: Option<Timestamp>) {
+        let has_room = self.cache.0.weight() < MAX_BYTES_FOR_HEADS;
+        let heads = Heads::from_iter(blocks.iter().map(|block| block.cached(has_room)));
+        let n_bytes =
+            (OVERHEAD_BYTES + heads.iter().map(ListedBlock::n_bytes).sum::<usize>()) as u64;
+        let extent = Extent {
+            last_start: next_start.map_or(Timestamp::MAX, |start| start - Millis::new(1)),
+            ..self.extent
+        };
+        if let Some(place) = self.place.filter(|_| n_bytes <= MAX_ENTRY_BYTES) {
+            drop(place.insert(Entry {
+                extent,
+                heads,
+                n_bytes,
+            }));
+        }
+    }
+}
+
 impl Default for HeadCache {
     fn default() -> Self {
         Self(Cache::with_weighter(N_EXPECTED, MAX_BYTES, Bytes))
@@ -109,48 +212,43 @@ impl Default for HeadCache {
 }
 
 impl HeadCache {
-    /// Returns all heads that end at `since` or later, and perhaps earlier ones.
+    /// Returns the blocks of `extent`, and perhaps others.
     ///
     /// # Errors
-    /// If they are not cached: a function that stores them, unless they have been invalidated meanwhile.
+    /// If they are not cached.
     pub(crate) fn get(
         &self,
         family: &str,
         group: GroupKey,
-        since: Timestamp,
-    ) -> Result<Heads, impl FnOnce(&[ListedBlock])> {
-        let key = (family.to_owned(), group);
+        mut extent: Extent,
+    ) -> Result<Heads, Vacancy<'_>> {
+        let mut found = self.0.get(&KeyRef(family, group));
         let place = loop {
+            match found {
+                Some(entry) if entry.extent.union(extent) == entry.extent => return Ok(entry.heads),
+                Some(entry) => {
+                    extent = extent.union(entry.extent);
+                    self.invalidate(family, group);
+                }
+                None => {}
+            }
+            let key = Key(family.into(), group);
             match self.0.get_value_or_guard(&key, Some(Duration::ZERO)) {
-                GuardResult::Value(entry) if entry.since <= since => return Ok(entry.heads),
-                GuardResult::Value(_) => drop(self.0.remove(&key)),
+                GuardResult::Value(entry) => found = Some(entry),
                 GuardResult::Guard(place) => break Some(place),
-                // Another query is reading them.
                 GuardResult::Timeout => break None,
             }
         };
-        Err(move |heads: &[ListedBlock]| {
-            // Sealed heads are large, and would displace those that rules need.
-            let heads = Vec::from_iter(heads.iter().map(|block| ListedBlock {
-                head: block.head.clone().filter(|_| block.digest.is_none()),
-                ..block.clone()
-            }));
-            let n_bytes = heads.iter().map(ListedBlock::n_bytes).sum::<usize>();
-            let n_bytes = (OVERHEAD_BYTES + n_bytes) as u64;
-            if let Some(place) = place.filter(|_| n_bytes <= MAX_ENTRY_BYTES) {
-                let heads = heads.into();
-                drop(place.insert(Entry {
-                    since,
-                    heads,
-                    n_bytes,
-                }));
-            }
+        Err(Vacancy {
+            extent,
+            place,
+            cache: self,
         })
     }
 
     /// Drops the heads of `group` in `family`. Must be called after they have changed.
     pub(crate) fn invalidate(&self, family: &str, group: GroupKey) {
-        self.0.remove(&(family.to_owned(), group));
+        self.0.remove(&KeyRef(family, group));
     }
 
     /// Drops all heads.
@@ -179,22 +277,35 @@ mod tests {
             assert!(
                 db.families
                     .head_cache
-                    .get("segments-0", GROUP, at(0))
+                    .get("segments-0", GROUP, extent(0, 9))
                     .is_ok()
             );
         }
     }
 
+    fn extent(since: i64, last_start: i64) -> Extent {
+        Extent {
+            since: at(since),
+            last_start: at(last_start),
+        }
+    }
+
     #[test]
-    fn an_entry_serves_later_ranges_until_its_group_changes() {
+    fn an_entry_serves_the_ranges_within_it_until_its_group_changes() {
         let cache = HeadCache::default();
-        let is_cached = |since| cache.get("f", GROUP, at(since)).is_ok();
-        cache.get("f", GROUP, at(5)).unwrap_err()(&[]);
+        let vacancy = |since, last_start| cache.get("f", GROUP, extent(since, last_start)).err();
+        vacancy(5, 7).unwrap().fill(&[], Some(at(10)));
         cache.invalidate("g", GROUP);
-        assert_eq!([6, 5, 4].map(is_cached), [true, true, false]);
-        let insert = cache.get("f", GROUP, at(5)).unwrap_err();
+        assert!(vacancy(6, 9).is_none() && vacancy(5, 6).is_none());
+
+        let wider = vacancy(6, 10).unwrap();
+        assert_eq!(wider.extent, extent(5, 10));
+        wider.fill(&[], None);
+        assert!(vacancy(5, 99).is_none());
+
+        let earlier = vacancy(4, 4).unwrap();
         cache.invalidate("f", GROUP);
-        insert(&[]);
-        assert!(!is_cached(5));
+        earlier.fill(&[], None);
+        assert!(vacancy(5, 5).is_some());
     }
 }

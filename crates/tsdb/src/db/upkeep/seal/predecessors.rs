@@ -45,7 +45,7 @@ impl<'d> Predecessors<'d> {
     }
 
     fn find(&mut self, matchers: &[Matcher]) -> Result<(), TsdbError> {
-        for slice in self.db.select(matchers, self.range)? {
+        for slice in self.db.select_by_days(matchers, self.range)? {
             let slice = match slice {
                 // Damage on the day before must not keep this day from being sealed.
                 Err(error) if error.kind() == ErrorKind::Corrupt => continue,

@@ -1,0 +1,333 @@
+//! Reads a batch of groups with a few selected series each, as a metric of thousands of pods has them.
+//!
+//! Tables and slices cost more than such samples do. So the parts of a group are appended to one another, into buffers that the batch shares.
+//! That is exact for floats with the times of their rows, in parts that do not overlap. Deletions, overlaps, explicit timestamps, histograms and
+//! damage need the merge of [`PinnedSelection::open`].
+mod series;
+
+use model::{GroupKey, Millis, Series, TimeRange, Timestamp};
+use roaring::RoaringBitmap;
+
+use self::series::SeriesBuffers;
+use super::{PinnedSelection, sliding};
+use crate::{
+    db::{
+        read::{
+            group::Needs,
+            select::GroupSelection,
+            store_reader::{ReadPurpose, StoreReader},
+        },
+        state::families::head_cache::ListedBlock,
+    },
+    dictionary::{Dictionary, Reducer},
+    group::{Group, HeadRow},
+    keys::FamilyKind,
+    row::DictionaryId,
+    table::{RowRange, Table},
+    thin::MIN_ROWS_PER_EDGE,
+};
+
+/// More series of a group share the costs of a merge.
+const MAX_SERIES: u64 = 32;
+/// Bounds the decoded samples of a group: the product of its series and the hours of the range.
+const MAX_SERIES_HOURS: u64 = 512;
+/// The same for a query with so few steps that thinning saves most of the decoding.
+const MAX_THINNABLE_SERIES_HOURS: u64 = 48;
+/// The time between two rows by which that is estimated.
+const INTERVAL: Millis = Millis::from_seconds(15);
+
+/// Reads the groups of a batch one after the other.
+#[derive(Debug)]
+pub struct FloatReader<'p> {
+    pinned: &'p PinnedSelection,
+    /// The most series that it reads of one dictionary.
+    max_series: u64,
+    /// The time of an instant selector that needs nothing before the last row.
+    latest: Option<Timestamp>,
+    label_names: Option<&'p [&'p str]>,
+    reducer: Reducer,
+    series: SeriesBuffers,
+    head: HeadCopy,
+    blocks: Vec<ListedBlock>,
+}
+
+/// The selected samples in the head. It is read first, since its rows may move to a segment, and appended last.
+#[derive(Debug, Default)]
+struct HeadCopy {
+    /// The first slot of a scraped group, in the range or not.
+    first_slot: Option<Timestamp>,
+    /// The times of its rows in the range.
+    times: Vec<Timestamp>,
+    /// The row, the series and the value of each sample.
+    samples: Vec<(usize, usize, f64)>,
+    /// Set if the first of these rows has all selected series, and older ones were left out. Stored data from this time on may supersede it.
+    skipped_until: Option<Timestamp>,
+    /// The head of a pushed group.
+    tables: Vec<Table>,
+}
+
+/// The group that is being read.
+#[derive(Clone, Copy)]
+struct Current<'g> {
+    key: GroupKey,
+    selection: &'g GroupSelection,
+    reader: &'g StoreReader<'g>,
+}
+
+impl PinnedSelection {
+    /// Begins a batch of groups that are merged with no other replica and no other group.
+    pub fn floats<'p>(&'p self, needs: Needs<'p>) -> FloatReader<'p> {
+        let length = (self.range.end() - self.range.start()).as_millis();
+        let max_series_hours = match needs.windows {
+            Some(windows) if sliding::is_long(&windows) => 0,
+            Some(windows)
+                if length / INTERVAL.as_millis() / MIN_ROWS_PER_EDGE as i64
+                    > 2 * i64::from(windows.n_steps)
+                    && self.view.is_sealed(self.range) =>
+            {
+                MAX_THINNABLE_SERIES_HOURS
+            }
+            _ => MAX_SERIES_HOURS,
+        };
+        let n_hours = 1 + length.unsigned_abs() / 3_600_000;
+        FloatReader {
+            pinned: self,
+            max_series: MAX_SERIES.min(max_series_hours / n_hours),
+            latest: self.view.latest(needs.windows, self.range),
+            // Deletions are found by whole label sets.
+            label_names: needs.labels.filter(|_| self.view.tombstones.is_empty()),
+            reducer: Reducer::default(),
+            series: SeriesBuffers::default(),
+            head: HeadCopy::default(),
+            blocks: Vec::new(),
+        }
+    }
+}
+
+impl FloatReader<'_> {
+    /// Returns those series of a group that have samples in the range, with their staleness markers. Returns `None` if the group needs a
+    /// merge, or cannot be read. [`PinnedSelection::open`] then has the series or the error.
+    pub fn read(&mut self, key: GroupKey) -> Option<&[Series]> {
+        let PinnedSelection { db, view, .. } = self.pinned;
+        let selection = &self.pinned.groups.get(&key)?.series;
+        if selection
+            .values()
+            .any(|ordinals| ordinals.len() > self.max_series)
+        {
+            return None;
+        }
+        let reader = &db.reader(ReadPurpose::Query);
+        let current = Current {
+            key,
+            selection,
+            reader,
+        };
+        let mut blocks = std::mem::take(&mut self.blocks);
+        self.find_parts(current, self.latest, &mut blocks)?;
+        if self.head.skipped_until.is_some() && !blocks.is_empty() {
+            self.find_parts(current, None, &mut blocks)?;
+        }
+
+        let is_compacted =
+            (blocks.iter()).any(|block| !FamilyKind::Segments.includes(&block.family));
+        self.append_blocks(current, &mut blocks)?;
+        self.blocks = blocks;
+        self.append_head(current)?;
+
+        let series = self.series.finish(is_compacted);
+        let is_deleted = |one: &Series| view.tombstones.values().any(|t| t.selects(&one.labels));
+        (reader.n_skipped() == 0 && !series.iter().any(is_deleted)).then_some(series)
+    }
+
+    /// Begins a group: copies its head, and lists its `blocks`. For an instant selector at `latest`, that may leave out older rows.
+    fn find_parts(
+        &mut self,
+        current: Current<'_>,
+        latest: Option<Timestamp>,
+        blocks: &mut Vec<ListedBlock>,
+    ) -> Option<()> {
+        let (
+            Current {
+                key,
+                selection,
+                reader,
+            },
+            range,
+        ) = (current, self.pinned.range);
+        self.series.begin(!key.is_pushed(), selection.len() > 1);
+        self.copy_head(current, latest)?;
+
+        let start = self.head.skipped_until.unwrap_or(range.start());
+        let range = TimeRange::between(start, range.end());
+        let cursor = reader
+            .cursor(key, RowRange::Times(range))
+            .selecting(selection);
+        blocks.clear();
+        let add = |block: &ListedBlock| {
+            blocks.extend(block.bounds().overlaps(range).then(|| block.clone()));
+        };
+        cursor.for_each_listed(&self.pinned.view, add).ok()
+    }
+
+    fn copy_head(&mut self, current: Current<'_>, latest: Option<Timestamp>) -> Option<()> {
+        let (head, copy) = (&self.pinned.db.head, &mut self.head);
+        (copy.first_slot, copy.skipped_until) = (None, None);
+        copy.times.clear();
+        copy.samples.clear();
+        copy.tables.clear();
+        if current.key.is_pushed() {
+            let (key, range) = (current.key, self.pinned.range);
+            head.read_pushed_head(
+                key,
+                current.selection,
+                range,
+                &mut copy.tables,
+                &mut |_, _| {},
+            );
+        } else if let Some(group) = head.group(current.key) {
+            self.copy_rows(current, &group.lock(), latest)?;
+        }
+        Some(())
+    }
+
+    /// Copies the head of a scraped `group`.
+    fn copy_rows(
+        &mut self,
+        current: Current<'_>,
+        group: &Group,
+        latest: Option<Timestamp>,
+    ) -> Option<()> {
+        let PinnedSelection { range, view, .. } = self.pinned;
+        let selected = |row: &HeadRow| current.selection.get(&row.values.dictionary());
+        let has_explicit_time = |row: &HeadRow| {
+            let mut ordinals = selected(row).into_iter().flatten();
+            ordinals.any(|ordinal| row.values.explicit_time(ordinal as usize).is_some())
+        };
+        if (group.rows.iter()).any(|row| row.values.has_times() && has_explicit_time(row)) {
+            return None;
+        }
+
+        self.head.first_slot = group.rows.first().map(|row| row.header.slot);
+        let last = latest.and_then(|at| self.last_row(current, group, at));
+        let header = last.map(|index| group.rows[index].header);
+        self.head.skipped_until = header.map(|header| header.at.min(header.slot));
+        let rows = group.rows[last.unwrap_or(0)..].iter();
+        for row in rows.filter(|row| range.contains(row.header.at)) {
+            let Some(dictionary) = view.dictionary_of(group, row) else {
+                continue;
+            };
+            let index = self.head.times.len();
+            self.head.times.push(row.header.at);
+            let Some(ordinals) = selected(row) else {
+                continue;
+            };
+            self.add_labels(current, dictionary, ordinals);
+            let mut values = row.values.cursor();
+            for (ordinal, series) in self.series.of_dictionary(dictionary.id) {
+                if !row.values.is_plain(ordinal as usize) {
+                    return None;
+                }
+                let value = values.get(ordinal as usize);
+                (self.head.samples).extend(value.map(|value| (index, series, value)));
+            }
+        }
+        Some(())
+    }
+
+    /// Returns the index of the last row of the head until `at`, if it has a sample of each selected series.
+    fn last_row(&self, current: Current<'_>, group: &Group, at: Timestamp) -> Option<usize> {
+        let PinnedSelection { range, view, .. } = self.pinned;
+        let index = group.rows.iter().rposition(|row| row.header.at <= at)?;
+        let (row, earlier) = (&group.rows[index], &group.rows[..index]);
+        let ordinals = current.selection.get(&view.dictionary_of(group, row)?.id)?;
+        let has_all = current.selection.len() == 1
+            && ordinals
+                .iter()
+                .all(|ordinal| row.values.has(ordinal as usize));
+        let is_last = earlier.iter().all(|other| other.header.at < row.header.at);
+        (has_all && is_last && range.contains(row.header.at)).then_some(index)
+    }
+
+    /// Appends `blocks`, and leaves the list empty.
+    fn append_blocks(&mut self, current: Current<'_>, blocks: &mut Vec<ListedBlock>) -> Option<()> {
+        let Current { key, reader, .. } = current;
+        blocks.sort_unstable_by_key(|block| block.slots.start());
+        let slots = blocks.iter().map(|block| block.slots);
+        let slots = slots.chain(self.head.first_slot.map(TimeRange::at));
+        // In a pushed group, only the samples of each series must follow each other.
+        if !key.is_pushed() && !slots.is_sorted_by(|a, b| a.end() < b.start()) {
+            return None;
+        }
+
+        let range = self.pinned.range;
+        for block in blocks.drain(..) {
+            let mut block = reader
+                .cursor(key, RowRange::Times(range))
+                .load(block)
+                .ok()??;
+            let (first, times) = block.head.narrow_to_times(range)?;
+            self.series.add_rows(times)?;
+            let id = block.id.dictionary;
+            let Some(ordinals) = current.selection.get(&id) else {
+                continue;
+            };
+            for column in reader.read(&block, ordinals).ok()?? {
+                self.load_labels(current, id)?;
+                self.series.append_column(id, &column, first)?;
+            }
+        }
+        Some(())
+    }
+
+    fn append_head(&mut self, current: Current<'_>) -> Option<()> {
+        self.series.add_rows(self.head.times.iter().copied())?;
+        for (row, series, value) in &self.head.samples {
+            self.series.append(*series, *row, &[*value])?;
+        }
+        for table in std::mem::take(&mut self.head.tables) {
+            self.series.add_rows(table.rows.iter().map(|row| row.at))?;
+            for column in &table.columns {
+                self.load_labels(current, table.dictionary)?;
+                self.series.append_column(table.dictionary, column, 0)?;
+            }
+        }
+        Some(())
+    }
+
+    /// Gives the selected series of the dictionary `id` their buffers, unless they have them.
+    fn load_labels(&mut self, current: Current<'_>, id: DictionaryId) -> Option<()> {
+        let (db, ordinals) = (&self.pinned.db, current.selection.get(&id)?);
+        if !self.series.has_dictionary(id) {
+            db.head.for_each_dictionary(current.key, |dictionary| {
+                if dictionary.id == id {
+                    self.add_labels(current, dictionary, ordinals);
+                }
+            });
+        }
+        if !self.series.has_dictionary(id) {
+            let stored =
+                (current.reader).cached_labels(current.key, id, ordinals, self.pinned.range);
+            for (ordinal, labels) in stored.ok()? {
+                self.series.define(id, ordinal, labels);
+            }
+        }
+        Some(())
+    }
+
+    /// Like [`Self::load_labels`], for a `dictionary` in memory.
+    fn add_labels(
+        &mut self,
+        current: Current<'_>,
+        dictionary: &Dictionary,
+        ordinals: &RoaringBitmap,
+    ) {
+        if self.series.has_dictionary(dictionary.id) {
+            return;
+        }
+        // The columns of a series in several dictionaries are found by whole label sets.
+        let names = self.label_names.filter(|_| current.selection.len() == 1);
+        for (ordinal, labels) in dictionary.labels_with(ordinals, names, &mut self.reducer) {
+            self.series.define(dictionary.id, ordinal, labels);
+        }
+    }
+}

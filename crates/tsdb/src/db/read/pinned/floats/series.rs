@@ -1,0 +1,151 @@
+//! The series of one group while its parts are appended. The next group of the batch reuses their memory.
+use column::DecodeBuffer;
+use model::{DynSort as _, Labels, STALE_NAN, Sample, Series, Timestamp, is_deleted_nan};
+
+use crate::{row::DictionaryId, table::Column};
+
+/// Series of floats. A method returns `None` if the samples need a merge, and the buffers are then invalid until [`Self::begin`].
+#[derive(Debug, Default)]
+pub(super) struct SeriesBuffers {
+    /// The first of them belong to the group, as many as `next_rows` has entries.
+    all: Vec<Series>,
+    /// For each series, the row after its last sample.
+    next_rows: Vec<usize>,
+    /// The dictionary, the ordinal and the series of each column. Those of a dictionary follow each other and ascend.
+    columns: Vec<(DictionaryId, u32, usize)>,
+    /// The times of the rows of all parts so far.
+    times: Vec<Timestamp>,
+    /// The first row of the last part.
+    part_start: usize,
+    /// Whether the rows are scrapes, so that a series ends in the first row that lacks it.
+    is_scraped: bool,
+    /// Whether equal labels belong to one series. With a single dictionary, they are different series that have lost labels.
+    unites_labels: bool,
+    decoded: DecodeBuffer,
+}
+
+impl SeriesBuffers {
+    /// Begins a group.
+    pub(super) fn begin(&mut self, is_scraped: bool, unites_labels: bool) {
+        (self.is_scraped, self.unites_labels) = (is_scraped, unites_labels);
+        self.next_rows.clear();
+        self.columns.clear();
+        self.times.clear();
+    }
+
+    pub(super) fn has_dictionary(&self, id: DictionaryId) -> bool {
+        self.columns.iter().rev().any(|(other, ..)| *other == id)
+    }
+
+    /// Iterates over the ordinals of a dictionary, each with its series.
+    pub(super) fn of_dictionary(&self, id: DictionaryId) -> impl Iterator<Item = (u32, usize)> {
+        let own = self.columns.iter().filter(move |(other, ..)| *other == id);
+        own.map(|(_, ordinal, series)| (*ordinal, *series))
+    }
+
+    /// Adds a column of the series with these `labels`.
+    pub(super) fn define(&mut self, id: DictionaryId, ordinal: u32, labels: Labels) {
+        let n_series = self.next_rows.len();
+        let is_same = |series: &Series| self.unites_labels && series.labels == labels;
+        let index = self.all[..n_series].iter().position(is_same);
+        self.columns.push((id, ordinal, index.unwrap_or(n_series)));
+        if index.is_some() {
+            return;
+        }
+        self.next_rows.push(0);
+        match self.all.get_mut(n_series) {
+            Some(unused) => {
+                unused.labels = labels;
+                unused.samples.clear();
+            }
+            None => self.all.push(Series::from_samples(labels, Vec::new())),
+        }
+    }
+
+    /// Begins a part whose rows have these `times`.
+    pub(super) fn add_rows(&mut self, times: impl Iterator<Item = Timestamp>) -> Option<()> {
+        if !self.is_scraped {
+            self.times.clear();
+        }
+        self.part_start = self.times.len();
+        self.times.extend(times);
+        let new = &self.times[self.part_start.saturating_sub(1)..];
+        // A fold does not stop early, which allows vectorization.
+        let pairs = new.iter().zip(new.iter().skip(1));
+        pairs.fold(true, |all, (a, b)| all & (a < b)).then_some(())
+    }
+
+    /// Appends a column of the last part, which begins with the column's row `first`.
+    pub(super) fn append_column(
+        &mut self,
+        id: DictionaryId,
+        column: &Column,
+        first: usize,
+    ) -> Option<()> {
+        let is_own = |(ordinal, _): &(u32, usize)| *ordinal == column.ordinal.0;
+        let (_, series) = self.of_dictionary(id).find(is_own)?;
+        if !column.is_plain() || !column.times.is_empty() {
+            return None;
+        }
+        let mut decoded = std::mem::take(&mut self.decoded);
+        let mut values = column.values.numbers(&mut decoded);
+        for rows in column.rows.runs() {
+            let own;
+            (own, values) = values.split_at(rows.len());
+            self.append(series, (rows.start as usize).checked_sub(first)?, own)?;
+        }
+        self.decoded = decoded;
+        Some(())
+    }
+
+    /// Appends the `values` that a series has in the last part, from its row `row` on.
+    #[inline]
+    pub(super) fn append(&mut self, series: usize, row: usize, values: &[f64]) -> Option<()> {
+        let first = self.part_start + row;
+        let times = self.times.get(first..first + values.len())?;
+        let samples = &mut self.all[series].samples;
+        let next = std::mem::replace(&mut self.next_rows[series], first + values.len());
+        if let Some(last) = samples.last() {
+            if last.at >= *times.first()? {
+                return None;
+            }
+            if self.is_scraped && next < first {
+                samples.push(marker(self.times[next]));
+            }
+        }
+        samples.extend(times.iter().zip(values).map(|(at, value)| Sample {
+            at: *at,
+            value: *value,
+        }));
+        let has_deleted = (values.iter()).fold(false, |any, value| any | is_deleted_nan(*value));
+        (!has_deleted).then_some(())
+    }
+
+    /// Ends the group, and returns the series with samples. Blocks store buckets in an order of their own, so the series of a group that
+    /// `is_compacted` are sorted.
+    pub(super) fn finish(&mut self, is_compacted: bool) -> &[Series] {
+        let mut n_kept = 0;
+        for (index, next) in self.next_rows.iter().enumerate() {
+            let samples = &mut self.all[index].samples;
+            if samples.is_empty() {
+                continue;
+            }
+            let after = self.times.get(*next).filter(|_| self.is_scraped);
+            samples.extend(after.copied().map(marker));
+            self.all.swap(n_kept, index);
+            n_kept += 1;
+        }
+        let kept = &mut self.all[..n_kept];
+        if is_compacted && n_kept > 1 {
+            kept.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
+        }
+        kept
+    }
+}
+
+const fn marker(at: Timestamp) -> Sample {
+    Sample {
+        at,
+        value: STALE_NAN,
+    }
+}

@@ -1,0 +1,113 @@
+//! What a read must know of segments and blocks before it asks the store: which families exist, and how new their data is.
+//!
+//! Both are updated before a write, and so before its rows leave their previous place.
+use std::sync::{
+    Arc,
+    atomic::{AtomicI64, Ordering::SeqCst},
+};
+
+use model::{GroupKey, TimeRange, Timestamp};
+use parking_lot::RwLock;
+
+use crate::{db::state::stored_block::BlockId, keys::FamilyKind};
+
+/// Groups share this many bounds for their segments. Each is flushed only with every 32nd row, so few of them raise the bound of another.
+const N_BOUNDS: u64 = 1 << 14;
+
+/// The families of segments and blocks.
+#[derive(Debug)]
+pub(crate) struct UnsealedFamilies {
+    /// Those of each kind ascend by their span.
+    listed: RwLock<Arc<[Family]>>,
+    /// Upper bounds of the times in segments, by the remainder of the group's key.
+    segment_ends: Box<[AtomicI64]>,
+    /// The same for the blocks of all groups.
+    block_end: AtomicI64,
+    /// The same for all that earlier processes have written.
+    inherited_end: AtomicI64,
+}
+
+#[derive(Debug)]
+struct Family {
+    kind: FamilyKind,
+    span: i64,
+    name: Arc<str>,
+}
+
+impl UnsealedFamilies {
+    /// The families among `names` may have any times until [`Self::limit_inherited`].
+    pub(super) fn new<'n>(names: impl IntoIterator<Item = &'n String> + Copy) -> Self {
+        let listed = list(names);
+        let inherited_end = if listed.is_empty() {
+            i64::MIN
+        } else {
+            i64::MAX
+        };
+        Self {
+            listed: RwLock::new(listed),
+            segment_ends: (0..N_BOUNDS).map(|_| AtomicI64::new(i64::MIN)).collect(),
+            block_end: AtomicI64::new(i64::MIN),
+            inherited_end: AtomicI64::new(inherited_end),
+        }
+    }
+
+    /// Records that earlier processes have written nothing after `end`.
+    pub(crate) fn limit_inherited(&self, end: Timestamp) {
+        self.inherited_end.fetch_min(end.as_millis(), SeqCst);
+    }
+
+    /// Records that the families are now those among `names`.
+    pub(super) fn set<'n>(&self, names: impl IntoIterator<Item = &'n String> + Copy) {
+        *self.listed.write() = list(names);
+    }
+
+    /// Records that the entry `key` is about to be written to `family`.
+    pub(super) fn note_entry(&self, family: &str, key: &[u8]) {
+        let kinds = [FamilyKind::Segments, FamilyKind::Blocks];
+        if let Some(kind) = kinds.into_iter().find(|kind| kind.includes(family))
+            && let Some(id) = BlockId::of_head(key)
+        {
+            self.end_of(kind, id.group)
+                .fetch_max(id.end.as_millis(), SeqCst);
+        }
+    }
+
+    /// Returns false if the segments or blocks of `group`, as `kind` says, have no row and no sample from `since` on.
+    pub(crate) fn may_reach(&self, kind: FamilyKind, group: GroupKey, since: Timestamp) -> bool {
+        let ends = [self.end_of(kind, group), &self.inherited_end];
+        ends.iter().any(|end| since.as_millis() <= end.load(SeqCst))
+    }
+
+    /// Iterates over the families of `kind` that may have rows with `slots`.
+    pub(crate) fn of_slots(
+        &self,
+        kind: FamilyKind,
+        slots: TimeRange,
+    ) -> impl Iterator<Item = Arc<str>> + use<> {
+        let wanted = kind.span_at(slots.start())..=kind.span_at(slots.end());
+        let listed = Arc::clone(&self.listed.read());
+        (0..listed.len()).filter_map(move |i| {
+            let family = &listed[i];
+            (family.kind == kind && wanted.contains(&family.span)).then(|| Arc::clone(&family.name))
+        })
+    }
+
+    fn end_of(&self, kind: FamilyKind, group: GroupKey) -> &AtomicI64 {
+        match kind {
+            FamilyKind::Segments => &self.segment_ends[(group.0 % N_BOUNDS) as usize],
+            _ => &self.block_end,
+        }
+    }
+}
+
+fn list<'n>(names: impl IntoIterator<Item = &'n String> + Copy) -> Arc<[Family]> {
+    let of_kind = |kind: FamilyKind| {
+        kind.spans(names).into_iter().map(move |span| Family {
+            kind,
+            span,
+            name: kind.family(span).into(),
+        })
+    };
+    let kinds = [FamilyKind::Segments, FamilyKind::Blocks];
+    kinds.into_iter().flat_map(of_kind).collect()
+}
