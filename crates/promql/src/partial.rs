@@ -15,7 +15,8 @@ use smallvec::SmallVec;
 
 use crate::{SampleCounts, SubexpressionCost, annotations::Annotation};
 
-/// Changes whenever another build would cut a plan elsewhere, or compute or read a [`Partial`] differently.
+/// Changes whenever another build would give a cut another index, or compute or read a [`Partial`] differently. A build that merely
+/// lacks the last cut declines it.
 pub const VERSION: u32 = 2;
 
 /// The state of a [`Cut`](crate::Cut) after some of its series.

@@ -32,6 +32,41 @@ async fn an_aggregation_is_pushed_down_unless_that_could_change_its_result() {
     check_calls(&cluster).await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn an_alert_that_ingesters_filter_fires_while_other_shards_are_missing() {
+    let dir = tempfile::tempdir().unwrap();
+    let targets: Vec<_> = (1..=40).map(|host| format!("127.0.0.{host}:1")).collect();
+    let config = format!(
+        "global: {{evaluation_interval: 1s}}\nrule_files: [rules.yml]\n\
+         scrape_configs: [{{job_name: a, scrape_interval: 2s, static_configs: [{{targets: {targets:?}}}]}}]"
+    );
+    std::fs::write(dir.path().join("prometheus.yml"), config).unwrap();
+    let set_rules = |text| std::fs::write(dir.path().join("rules.yml"), text).unwrap();
+    set_rules("groups: []");
+    let members = [
+        "--discoverers=1",
+        "--ingesters=2",
+        "--replication-factor=1",
+        "--querier-arg=--query.max-small-series=0",
+        "--querier-arg=--web.enable-lifecycle",
+    ];
+    let cluster = start_cluster(dir.path(), &members).await;
+    let api = cluster.api();
+    until("all targets are scraped", async || {
+        equal(api.query("up == 0", None).await?.len(), 40)
+    })
+    .await;
+
+    cluster.local(&["stop", "ingester-1"]).await.unwrap();
+    set_rules("groups: [{name: g, rules: [{alert: Down, expr: up == 0}]}]");
+    api.post("/-/reload").await.unwrap();
+    until("the targets of the other ingester fire", async || {
+        let alerts = api.data("/api/v1/alerts").await?;
+        equal(alerts["alerts"][0]["state"].as_str(), Some("firing"))
+    })
+    .await;
+}
+
 /// Checks that a small range query takes one round of calls each time, and that a larger one is cached.
 async fn check_calls(cluster: &Cluster) {
     let api = cluster.api();

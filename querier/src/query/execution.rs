@@ -2,7 +2,7 @@
 use std::{sync::Arc, time::Duration};
 
 use cluster::Aggregation;
-use promql::{EvalError, Evaluation, Plan, ast::Expr, source::Selection};
+use promql::{Cut, EvalError, Evaluation, Plan, ast::Expr, source::Selection};
 use rules::replay::Overlay;
 use runtime::{Canceled, RequestMemory};
 use tokio::time::{Instant, timeout_at};
@@ -132,10 +132,18 @@ impl Execution<'_> {
             (Some(incomplete), Completeness::Required) => {
                 return Err(QueryError::Unavailable(incomplete.text.clone()));
             }
+            (Some(_), Completeness::Described)
+                if (data.partials.keys())
+                    .any(|cut| plan.cuts.get(*cut).is_some_and(Cut::keeps_series)) =>
+            {
+                return Err(
+                    EvalError::Indivisible("a rule must know which series are complete").into(),
+                );
+            }
             (Some(incomplete), Completeness::Described) => Some(incomplete.complete_series(&data)),
         };
         let cuts = data.partials.keys().filter_map(|cut| plan.cuts.get(*cut));
-        explanation.cuts = cuts.map(promql::Cut::span).collect();
+        explanation.cuts = cuts.map(Cut::span).collect();
         let Evaluation {
             value,
             annotations,

@@ -57,6 +57,10 @@ impl Evaluator<'_> {
             list.push(series);
             Ok(())
         })?;
+        self.visit_partials(plan.cut_of_filter(), grid, 1, |state| {
+            list.push(EvalSeries::of_state(state));
+            Ok(())
+        })?;
         if self.plan.options.delayed_name_removal {
             list = drop_marked_names(list)?;
         }

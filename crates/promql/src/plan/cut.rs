@@ -1,12 +1,12 @@
-//! Finds the aggregations and range functions that can be evaluated where their series are stored.
+//! Finds the aggregations, range functions and filters that can be evaluated where their series are stored.
 use model::InstanceHash;
 
 use super::{
     Plan,
     needs::unmeasured,
     tree::{
-        AggregateCall, AggregateKind, LabelRule, RangeCall, SampleSource, ScalarOp, VectorOp,
-        VectorVectorBinary,
+        AggregateCall, AggregateKind, LabelRule, RangeCall, Root, SampleSource, ScalarOp, VectorOp,
+        VectorScalarBinary, VectorVectorBinary,
     },
 };
 use crate::{
@@ -39,6 +39,8 @@ pub(crate) enum CutOp {
     Aggregate(AggregateCall),
     /// A range function outside of such an aggregation. Its state is its result.
     Range(RangeCall),
+    /// A query that compares each series with a number, as most alerts do. Its state is its result.
+    Filter(Box<VectorScalarBinary>),
 }
 
 impl Cut {
@@ -85,6 +87,11 @@ impl Cut {
         })
     }
 
+    /// Returns true if each result depends on one series.
+    pub const fn keeps_series(&self) -> bool {
+        !matches!(self.op, CutOp::Aggregate(_))
+    }
+
     /// Returns true if the operator aggregates a join.
     pub(crate) const fn is_join(&self) -> bool {
         self.selections.len() > 1
@@ -103,7 +110,7 @@ impl Cut {
     /// Returns false for a range function whose samples are few anyway, or thinned.
     fn pays(&self, selection: &Selection) -> bool {
         let millis = (selection.range.end() - selection.range.start()).as_millis();
-        matches!(self.op, CutOp::Aggregate(_))
+        !matches!(self.op, CutOp::Range(_))
             || (selection.windows.is_none() && millis >= MIN_MILLIS_PER_STEP * self.grid.len as i64)
     }
 
@@ -112,6 +119,7 @@ impl Cut {
         match &self.op {
             CutOp::Aggregate(call) => call.span.clone(),
             CutOp::Range(call) => call.span.clone(),
+            CutOp::Filter(call) => call.span.clone(),
         }
     }
 }
@@ -131,6 +139,34 @@ impl Plan {
         nested.retain(|outer| self.cuts_of(outer.selections[0]).len() == 1);
         self.cuts.append(&mut nested);
         self
+    }
+
+    /// Adds a cut if the query is a filter of a selection that has none. It comes last, so that the others have the same indexes in releases
+    /// without it.
+    pub(super) fn with_filter(mut self) -> Self {
+        let grid = Grid::of(self.steps, &self.options);
+        if let Root::Vector(root) = &self.root
+            && let VectorOp::VectorScalar(call) = unmeasured(root)
+            && call.op.is_comparison()
+            && !call.return_bool
+            && grid.len <= MAX_STEPS
+            && let Some(selections) = local_selections(root, |_| false)
+            && let [selection] = selections[..]
+            && self.cuts_of(selection).is_empty()
+        {
+            self.cuts.push(Cut {
+                selections,
+                op: CutOp::Filter(call.clone()),
+                grid,
+                inner_labels: None,
+            });
+        }
+        self
+    }
+
+    /// Returns the index of the cut whose result is that of the query, if there is one.
+    pub(crate) fn cut_of_filter(&self) -> Option<usize> {
+        (self.cuts.iter()).position(|cut| matches!(cut.op, CutOp::Filter(_)))
     }
 
     /// Returns the index of the cut that aggregates the only cut of `selection` once more, and the labels by which the inner one groups.
@@ -171,7 +207,7 @@ impl Plan {
             CutOp::Aggregate(call) => {
                 cut.is_join() || local_selections(&call.arg, |_| false).is_none()
             }
-            CutOp::Range(_) => false,
+            CutOp::Range(_) | CutOp::Filter(_) => false,
         })
     }
 

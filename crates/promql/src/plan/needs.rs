@@ -39,13 +39,13 @@ impl Plan {
         Some(all)
     }
 
-    /// Iterates over the cuts of `selection`, with `None` for a range function.
+    /// Iterates over the cuts of `selection`, with `None` for one that is no aggregation.
     fn aggregations(&self, selection: usize) -> impl Iterator<Item = Option<&AggregateCall>> {
         self.cuts_of(selection)
             .into_iter()
             .map(|cut| match &self.cuts[cut].op {
                 CutOp::Aggregate(call) => Some(call),
-                CutOp::Range(_) => None,
+                CutOp::Range(_) | CutOp::Filter(_) => None,
             })
     }
 }

@@ -57,6 +57,9 @@ pub fn evaluate_cut<'a>(
         CutOp::Aggregate(call) => evaluator.states(call, grid)?,
         CutOp::Range(call) => evaluator
             .result_states(|sink| evaluator.range_call(call, NameRemoval::Required, grid, sink))?,
+        CutOp::Filter(call) => {
+            evaluator.result_states(|sink| evaluator.vector_scalar_operator(call, grid, sink))?
+        }
     };
     let annotations: Vec<Annotation> = evaluator.annotations.borrow().iter().cloned().collect();
     if annotations.iter().any(|a| !a.note.details().is_empty()) {
@@ -77,7 +80,7 @@ pub fn evaluate_cut<'a>(
 
 impl EvalSeries {
     /// Returns the series whose values are the states of `series`.
-    pub(super) fn of_state(series: &PartialSeries) -> Self {
+    pub(in crate::eval) fn of_state(series: &PartialSeries) -> Self {
         let mut column = Column::over(series.span());
         (series.states(1)).for_each(|(i, value)| column.set_float(i, value[0]));
         Self {
@@ -231,7 +234,7 @@ impl Evaluator<'_> {
 
     /// Calls `visit` with the states of `cut`, which have `width` numbers for each step. Their samples, annotations and costs
     /// count as those of this evaluation.
-    pub(super) fn visit_partials(
+    pub(in crate::eval) fn visit_partials(
         &self,
         cut: Option<usize>,
         grid: Grid,
