@@ -195,6 +195,11 @@ impl ActiveIndex {
             .map(|(name, _)| &**name)
     }
 
+    /// Returns the number of values of the label `name`.
+    pub(crate) fn n_values(&self, name: &str) -> u64 {
+        (self.names.get(name)).map_or(0, |values| values.postings.len() as u64)
+    }
+
     /// Returns the values of the label `name` of the series `ids`, or of all series, sorted.
     pub(crate) fn values<'a>(
         &'a self,

@@ -287,6 +287,12 @@ impl<'a> DayIndex<'a> {
         Ok(())
     }
 
+    /// Returns true if the label `name` has more than `n` entries of postings. Reads at most one more.
+    pub(crate) fn has_more_postings(&self, name: &str, n: u64) -> Result<bool, TsdbError> {
+        let next = self.label_entries(name, "")?.nth(n as usize);
+        Ok(next.transpose()?.is_some())
+    }
+
     fn ids(&self, name: &str, sealed: &[u8]) -> Result<RoaringBitmap, TsdbError> {
         open_ids(sealed).map_err(|e| self.corrupt(&format!("postings of label {name}"), e))
     }

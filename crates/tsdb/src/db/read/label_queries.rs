@@ -18,6 +18,9 @@ use crate::{
     volume::IndexId,
 };
 
+/// Reading the label set of a stored series takes about as long as testing this many postings.
+const POSTINGS_PER_SERIES: u64 = 2;
+
 /// Returns the `limit` least of `items`, sorted. The sort is fast for items that consist of a few sorted runs.
 fn first_distinct<T: Ord>(mut items: Vec<T>, limit: usize) -> Vec<T> {
     items.sort();
@@ -40,9 +43,8 @@ impl Tsdb {
             names.extend(index.names(ids.as_ref()).map(str::to_owned));
         }
         self.for_each_index(&shelf, query.range, |index, periods| {
-            let index = self.families.index(index);
-            let ids = index.within(selected_ids(&index, &query.selectors)?, periods)?;
-            index.names(ids.as_ref(), &mut names)
+            let ids = self.stored_ids(index, periods, &query.selectors)?;
+            self.families.index(index).names(ids.as_ref(), &mut names)
         })?;
         Ok(names.into_iter().take(limit).collect())
     }
@@ -57,27 +59,103 @@ impl Tsdb {
         let (mut values, mut stored) = (Vec::new(), BTreeSet::new());
         let shelf = self.families.volumes.shelf();
         if self.times.has_active_data(query.range) {
-            let index = self.head.index.read();
-            let ids = index.awake(selected_ids(&*index, &query.selectors)?);
-            let first = index.values(name, ids.as_ref()).take(limit);
-            values.extend(first.map(str::to_owned));
+            values = self.active_values(name, &query.selectors, limit)?;
         }
         self.for_each_index(&shelf, query.range, |index, periods| {
             if query.selectors.is_empty() && query.limit.is_none() {
-                stored.extend(
-                    self.families
-                        .values_in(index, periods, name)?
-                        .iter()
-                        .cloned(),
-                );
+                let all = self.families.values_in(index, periods, name)?;
+                stored.extend(all.iter().cloned());
                 return Ok(());
             }
-            let index = self.families.index(index);
-            let ids = index.within(selected_ids(&index, &query.selectors)?, periods)?;
-            index.values(name, ids.as_ref(), limit, &mut stored)
+            let ids = self.stored_ids(index, periods, &query.selectors)?;
+            if let Some(ids) = &ids
+                && self.add_values_of_few(index, ids, name, &mut stored)?
+            {
+                return Ok(());
+            }
+            (self.families.index(index)).values(name, ids.as_ref(), limit, &mut stored)
         })?;
         values.extend(stored);
         Ok(first_distinct(values, limit))
+    }
+
+    /// Returns the first `limit` values of the label `name` of the active series that match any of `selectors`.
+    fn active_values(
+        &self,
+        name: &str,
+        selectors: &[Vec<Matcher>],
+        limit: usize,
+    ) -> Result<Vec<String>, TsdbError> {
+        let index = self.head.index.read();
+        let ids = index.awake(selected_ids(&*index, selectors)?);
+        // A query without selectors may run on a thread that must not wait for the lock of a group.
+        let are_few =
+            |ids: &&RoaringBitmap| !selectors.is_empty() && ids.len() < index.n_values(name);
+        let Some(few) = ids.as_ref().filter(are_few) else {
+            let first = index.values(name, ids.as_ref()).take(limit);
+            return Ok(first.map(str::to_owned).collect());
+        };
+        let series = Vec::from_iter(index.series_refs(few));
+        drop(index);
+
+        // A dictionary that leaves memory meanwhile is in the index of its day, which is read afterwards.
+        let mut values = Vec::new();
+        for run in series.chunk_by(|a, b| a.dictionary == b.dictionary) {
+            self.head.for_each_dictionary(run[0].group, |dictionary| {
+                if dictionary.id == run[0].dictionary {
+                    let ordinals = run.iter().map(|series| series.ordinal);
+                    values.extend(dictionary.values(name, ordinals).map(str::to_owned));
+                }
+            });
+        }
+        Ok(first_distinct(values, limit))
+    }
+
+    /// Returns the series of `index` and `periods` that match any of `selectors`, or `None` for all series.
+    fn stored_ids(
+        &self,
+        index: IndexId,
+        periods: Periods,
+        selectors: &[Vec<Matcher>],
+    ) -> Result<Option<RoaringBitmap>, TsdbError> {
+        if selectors.is_empty() {
+            return self.families.index(index).within(None, periods);
+        }
+        let mut ids = RoaringBitmap::new();
+        for matchers in selectors {
+            ids |= self.families.ids_in(index, matchers)?;
+        }
+        self.families.within(index, periods, ids).map(Some)
+    }
+
+    /// Adds the values of the label `name` from the label sets of the series `ids`, if that takes less time than testing the postings of all
+    /// its values. Returns false otherwise, or if label sets are damaged.
+    fn add_values_of_few(
+        &self,
+        index: IndexId,
+        ids: &RoaringBitmap,
+        name: &str,
+        values: &mut BTreeSet<String>,
+    ) -> Result<bool, TsdbError> {
+        let stored = self.families.index(index);
+        if ids.is_empty() {
+            return Ok(true);
+        } else if !stored.has_more_postings(name, ids.len() * POSTINGS_PER_SERIES)? {
+            return Ok(false);
+        }
+        let reader = self.reader(ReadPurpose::Query);
+        for ((group, id), ordinals) in stored.series(ids)? {
+            let sets = reader.cached_labels(group, id, &ordinals, index.range())?;
+            if sets.len() as u64 != ordinals.len() {
+                return Ok(false);
+            }
+            for value in sets.iter().filter_map(|(_, labels)| labels.get(name)) {
+                if !values.contains(value) {
+                    values.insert(value.to_owned());
+                }
+            }
+        }
+        Ok(true)
     }
 
     /// Returns the label sets of the series, sorted and without duplicates.
