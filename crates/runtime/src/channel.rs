@@ -15,6 +15,10 @@ use crate::{Callee, Network, trace::Inject};
 /// A channel whose calls carry the trace context of the current span, and are answered only by its callee.
 pub type TracedChannel = InterceptedService<CheckedChannel, Inject>;
 
+/// Each end probes only this many idle connections every few seconds. A hundred ingesters that call each other would otherwise
+/// send 7,000 probes a second.
+pub(crate) const MAX_PROBED: usize = 16;
+
 /// See [`Channels::set_ips`].
 type Ips = Arc<Mutex<BTreeMap<String, IpAddr>>>;
 
@@ -79,6 +83,7 @@ impl Channels {
             callee: key.1.clone(),
             network: Arc::clone(&self.network),
             ips: Arc::clone(&self.ips),
+            is_probed_while_idle: open.len() < MAX_PROBED,
         })?;
         open.insert(key, channel.clone());
         Ok(InterceptedService::new(channel, Inject))

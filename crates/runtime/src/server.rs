@@ -13,7 +13,10 @@ use tonic::{Status, body::Body, service::Routes};
 use tower::ServiceExt as _;
 use tracing::Instrument as _;
 
-use crate::{Callee, Connection, executor::StreamExecutor, net::Listener, trace::parent_of};
+use crate::{
+    Callee, Connection, channel::MAX_PROBED, executor::StreamExecutor, net::Listener,
+    trace::parent_of,
+};
 
 /// The number of concurrent gRPC calls; more are rejected with RESOURCE_EXHAUSTED.
 const GRPC_CONCURRENCY: usize = 1024;
@@ -21,6 +24,8 @@ const GRPC_CONCURRENCY: usize = 1024;
 const GRPC_TIMEOUT: Duration = Duration::from_secs(300);
 /// How often an open connection is probed.
 const KEEP_ALIVE: Duration = Duration::from_secs(5);
+/// The same for the connections beyond [`MAX_PROBED`].
+const RARE_KEEP_ALIVE: Duration = Duration::from_secs(30);
 /// How long running calls may go on after shutdown.
 const GRACE: Duration = Duration::from_millis(300);
 
@@ -52,7 +57,16 @@ pub fn serve_grpc(
         let mut connections = JoinSet::new();
         while let Some(connection) = stop.run_until_cancelled(listener.accept()).await {
             while connections.try_join_next().is_some() {}
-            connections.spawn(Arc::clone(&server).serve(connection, stop.child_token()));
+            let keep_alive = if connections.len() < MAX_PROBED {
+                KEEP_ALIVE
+            } else {
+                RARE_KEEP_ALIVE
+            };
+            connections.spawn(Arc::clone(&server).serve(
+                connection,
+                keep_alive,
+                stop.child_token(),
+            ));
         }
         drop(listener);
 
@@ -64,7 +78,12 @@ pub fn serve_grpc(
 
 impl Server {
     /// Answers the calls on `connection`. After `stop`, it takes no new ones.
-    async fn serve(self: Arc<Self>, connection: Connection, stop: CancellationToken) {
+    async fn serve(
+        self: Arc<Self>,
+        connection: Connection,
+        keep_alive: Duration,
+        stop: CancellationToken,
+    ) {
         let peer = connection.peer().clone();
         let service = service_fn(move |mut request: Request<Incoming>| {
             request.extensions_mut().insert(peer.clone());
@@ -79,7 +98,8 @@ impl Server {
             answer.instrument(span)
         });
 
-        let serving = http2_settings().serve_connection(TokioIo::new(connection), service);
+        let serving =
+            http2_settings(keep_alive).serve_connection(TokioIo::new(connection), service);
         let mut serving = pin!(serving);
         // The client learns of a broken connection by itself.
         if stop.run_until_cancelled(serving.as_mut()).await.is_none() {
@@ -101,11 +121,11 @@ impl Server {
     }
 }
 
-fn http2_settings() -> http2::Builder<StreamExecutor> {
+fn http2_settings(keep_alive: Duration) -> http2::Builder<StreamExecutor> {
     let mut settings = http2::Builder::new(StreamExecutor);
     settings
         .timer(TokioTimer::new())
-        .keep_alive_interval(KEEP_ALIVE)
+        .keep_alive_interval(keep_alive)
         .initial_stream_window_size(4 << 20)
         .initial_connection_window_size(16 << 20)
         // Sessions and watches keep their streams open.

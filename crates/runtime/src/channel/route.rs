@@ -48,6 +48,8 @@ pub(super) struct Route {
     pub(super) callee: Callee,
     pub(super) network: Arc<dyn Network>,
     pub(super) ips: Ips,
+    /// During a call, every connection is probed.
+    pub(super) is_probed_while_idle: bool,
 }
 
 /// A channel that names its callee in each request, and checks who has answered. Clones share the connection.
@@ -87,7 +89,7 @@ impl Route {
             .connect_timeout(CONNECT_TIMEOUT)
             .http2_keep_alive_interval(KEEP_ALIVE)
             .keep_alive_timeout(KEEP_ALIVE_TIMEOUT)
-            .keep_alive_while_idle(true)
+            .keep_alive_while_idle(self.is_probed_while_idle)
             .concurrency_limit(CONCURRENCY)
             .max_frame_size(256 << 10)
             .initial_stream_window_size(4 << 20)
