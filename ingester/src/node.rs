@@ -1,5 +1,6 @@
 //! The place of this ingester in the cluster.
 mod ask_all;
+mod pace;
 mod steadiness;
 
 use std::sync::{
@@ -14,6 +15,7 @@ use parking_lot::Mutex;
 use runtime::{Components, Offload};
 use tokio::sync::watch;
 
+pub(crate) use self::pace::Pace;
 use self::steadiness::Steadiness;
 
 /// This ingester as a member of the cluster.

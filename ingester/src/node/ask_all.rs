@@ -3,38 +3,122 @@ use std::{collections::BTreeSet, time::Duration};
 
 use futures::future::join_all;
 use model::NodeId;
-use tokio::{sync::Semaphore, time::timeout};
+use parking_lot::Mutex;
+use tokio::{
+    sync::Semaphore,
+    time::{Instant, timeout},
+};
 
-use super::Node;
+use super::{Node, Pace};
 
-/// The number of ingesters with a lease that are asked at once. The others are unlikely to answer, and hold up nobody.
+/// The number of ingesters that are asked at once.
 const CONCURRENCY: usize = 4;
 /// A call that takes longer lets the next one begin.
 const MAX_TURN: Duration = Duration::from_secs(1);
+/// The same for an ingester without a lease, which is unlikely to answer.
+const MAX_TURN_WITHOUT_LEASE: Duration = Duration::from_millis(50);
 
 impl Node {
     /// Runs the `calls` to other ingesters. Returns their results in another order, since each ingester begins with another peer.
     pub(crate) async fn ask_all<F: Future>(&self, mut calls: Vec<(NodeId, F)>) -> Vec<F::Output> {
         calls.sort_by_key(|(node, _)| node.0.wrapping_sub(self.id().0));
         let leased = BTreeSet::from_iter(self.replicas().healthy_members());
-        let turns = Semaphore::new(CONCURRENCY);
+        let turns = Turns::new();
         let mut waiting = Vec::new();
         for (node, call) in calls {
-            waiting.push(in_turn(
-                leased.contains(&node).then_some(&turns),
-                Box::pin(call),
-            ));
+            waiting.push(turns.run(leased.contains(&node), Box::pin(call)));
         }
         join_all(waiting).await
     }
 }
 
-async fn in_turn<F: Future + Unpin>(turns: Option<&Semaphore>, mut call: F) -> F::Output {
-    if let Some(turns) = turns {
-        let _turn = turns.acquire().await;
-        if let Ok(result) = timeout(MAX_TURN, &mut call).await {
-            return result;
+/// Decides when each call of a round begins.
+struct Turns {
+    /// The call that begins next has the only permit, so that pauses do not overlap.
+    next: Semaphore,
+    running: Semaphore,
+    pace: Mutex<Pace>,
+}
+
+impl Turns {
+    fn new() -> Self {
+        Self {
+            next: Semaphore::new(1),
+            running: Semaphore::new(CONCURRENCY),
+            pace: Mutex::default(),
         }
     }
-    call.await
+
+    async fn run<F: Future + Unpin>(&self, has_lease: bool, mut call: F) -> F::Output {
+        let next = self.next.acquire().await;
+        let turn = self.running.acquire().await;
+        let pace = *self.pace.lock();
+        pace.pause().await;
+        drop(next);
+
+        let began = Instant::now();
+        let limit = if has_lease {
+            MAX_TURN
+        } else {
+            MAX_TURN_WITHOUT_LEASE
+        };
+        let in_turn = timeout(limit, &mut call).await;
+        drop(turn);
+
+        let result = match in_turn {
+            Ok(result) => result,
+            Err(_) => call.await,
+        };
+        self.pace.lock().record(began.elapsed());
+        result
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::sleep;
+
+    use super::*;
+
+    /// Returns the milliseconds at which 100 calls begin, given whether each peer has a lease and how long it takes.
+    async fn beginnings(peer: impl Fn(usize) -> (bool, u64)) -> Vec<u128> {
+        let (turns, start) = (Turns::new(), Instant::now());
+        let call = |(has_lease, millis)| {
+            let call = async move {
+                let began = start.elapsed().as_millis();
+                sleep(Duration::from_millis(millis)).await;
+                began
+            };
+            turns.run(has_lease, Box::pin(call))
+        };
+        join_all((0..100).map(peer).map(call)).await
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn prompt_peers_are_asked_without_pauses() {
+        assert_eq!(beginnings(|_| (true, 2)).await[99], 48);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_delay_of_all_peers_spaces_the_calls() {
+        for has_lease in [true, false] {
+            let began = beginnings(|_| (has_lease, 200)).await;
+            assert_eq!(began[..CONCURRENCY], [0; CONCURRENCY]);
+            assert_eq!(began[99] - began[89], 2500);
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn slow_peers_and_a_dead_zone_hardly_delay_the_others() {
+        let slow = |peer| (true, if peer < 3 { 900 } else { 2 });
+        assert!(beginnings(slow).await[99] < 200);
+        let dead_zone = |peer| {
+            if peer % 3 == 0 {
+                (false, 2000)
+            } else {
+                (true, 2)
+            }
+        };
+        assert!(beginnings(dead_zone).await[99] < 500);
+    }
 }

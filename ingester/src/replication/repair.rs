@@ -19,7 +19,10 @@ use super::{
     peers::Survey,
     transfer::{self, TransferResult},
 };
-use crate::{node::Node, storage::ticks};
+use crate::{
+    node::{Node, Pace},
+    storage::ticks,
+};
 
 /// How often the coverage is compared with that of others.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -102,10 +105,16 @@ impl Repairer {
     async fn copy(&mut self, transfers: &[Transfer]) -> bool {
         let replica = Arc::clone(&self.replica);
         let (mut results, mut n_bytes, mut n_failures) = (Vec::new(), 0, 0);
+        let mut pace = Pace::default();
         for transfer in transfers {
             let source = replica.node.cluster.borrow().member(transfer.from).cloned();
             let Some(source) = source else { continue };
-            match transfer::copy(&replica, transfer, &source).await {
+            pace.pause().await;
+            let began = Instant::now();
+            let result = transfer::copy(&replica, transfer, &source).await;
+            pace.record(began.elapsed());
+
+            match result {
                 Ok(copied) => {
                     self.catch_up.copied(transfer, copied.n_bytes);
                     n_bytes += copied.n_bytes;

@@ -4,7 +4,7 @@
 //! can be much older than their arrival, so pushed groups get the wider ranges that the recorded arrivals name.
 use std::collections::BTreeSet;
 
-use model::{DynSort as _, GroupKey, Millis, Shard, TimeRange};
+use model::{DynSort as _, GroupKey, Millis, N_SHARDS, Shard, TimeRange};
 
 use crate::{
     db::{
@@ -60,9 +60,15 @@ impl Scope {
         &self,
         reader: &StoreReader<'_>,
     ) -> Result<BTreeSet<(GroupKey, i64)>, TsdbError> {
+        // The reader tests every shard for each column family.
+        let mut is_wanted = vec![false; N_SHARDS];
+        for shard in &self.shards {
+            is_wanted[shard.index()] = true;
+        }
+
         let mut found = BTreeSet::new();
         for range in &self.sampled {
-            found.extend(reader.group_days(|shard| self.shards.contains(&shard), *range)?);
+            found.extend(reader.group_days(|shard| is_wanted[shard.index()], *range)?);
         }
         Ok(found)
     }
