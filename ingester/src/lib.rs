@@ -170,6 +170,7 @@ pub fn run(
             targets: targets.clone(),
             forwarding: Arc::clone(&forwarding),
             metrics: repair_metrics,
+            handovers_tried_at: Default::default(),
         });
         let is_only_disk = settings.is_only_ingester && saved.cluster.is_none();
         let archive = archive.map(|(settings, metrics)| {

@@ -22,6 +22,7 @@ use ::coverage::ShardTimes;
 use cluster::Membership;
 use futures::future::OptionFuture;
 use model::{NodeId, Timestamp};
+use parking_lot::Mutex;
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
 use runtime::{Readiness, Tasks};
 
@@ -39,6 +40,8 @@ pub(crate) struct Replica {
     pub(crate) targets: Targets,
     pub(crate) forwarding: Arc<Forwarding>,
     pub(crate) metrics: RepairMetrics,
+    /// See [`::coverage::Holdings::handovers_tried_at`].
+    pub(crate) handovers_tried_at: Mutex<Timestamp>,
 }
 
 /// The metrics of repair and scrubbing.

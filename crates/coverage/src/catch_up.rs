@@ -30,6 +30,8 @@ pub struct Holdings<'a> {
     pub is_leaving: bool,
     /// Its unfinished handovers.
     pub handovers: &'a ShardTimes,
+    /// When the last attempt to finish them began. A handover whose answers are still under way is not stalled, however long they take.
+    pub handovers_tried_at: Timestamp,
     /// The earliest time that is kept.
     pub since: Timestamp,
     /// The number of copies that there should be.
@@ -106,7 +108,8 @@ impl Holdings<'_> {
     /// Returns the shards whose holes can be copied. While new rows of a shard are missing, its hole grows, and is copied as a
     /// whole afterwards. The time before a stalled handover is copied meanwhile, so that it gets its copies.
     fn repairable(&self) -> ShardSet {
-        let stalled = self.handovers.at(self.own.watermark - STALLED_AFTER);
+        let tried_at = self.handovers_tried_at.min(self.own.watermark);
+        let stalled = self.handovers.at(tried_at - STALLED_AFTER);
         let open = self.own.rows.at(self.own.watermark);
         self.owned.intersection(&open.union(&stalled))
     }
@@ -266,6 +269,7 @@ mod tests {
             owned,
             is_leaving: false,
             handovers: &ShardTimes::new(),
+            handovers_tried_at: at(0),
             since: at(0),
             n_copies: 2,
             lifetimes: &[],
@@ -291,6 +295,31 @@ mod tests {
     }
 
     #[test]
+    fn the_time_before_a_handover_is_copied_only_after_a_late_attempt_to_finish_it() {
+        let own = Coverage {
+            watermark: at(100),
+            ..Coverage::default()
+        };
+        let asks_peers = |tried_at| {
+            let holdings = Holdings {
+                me: NodeId(1),
+                zone: "",
+                own: &own,
+                version: 1,
+                owned: &ShardSet::ALL,
+                is_leaving: false,
+                handovers: &ShardTimes::of(ShardSet::ALL, at(30)..Timestamp::MAX),
+                handovers_tried_at: at(tried_at),
+                since: at(0),
+                n_copies: 2,
+                lifetimes: &[],
+            };
+            CatchUp::new(at(10), at(20)).check(&holdings, at(100)) == Check::AskPeers
+        };
+        assert_eq!([31, 49, 50].map(asks_peers), [false, false, true]);
+    }
+
+    #[test]
     fn an_ingester_has_caught_up_when_it_has_copied_its_downtime() {
         let whole = Coverage {
             rows: ShardTimes::of(ShardSet::ALL, Timestamp::MIN..Timestamp::MAX),
@@ -307,6 +336,7 @@ mod tests {
             owned: &ShardSet::ALL,
             is_leaving: false,
             handovers: &ShardTimes::new(),
+            handovers_tried_at: at(0),
             since: at(0),
             n_copies: 2,
             lifetimes: &[],

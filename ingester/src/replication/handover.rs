@@ -22,6 +22,7 @@ pub(crate) async fn run(replica: Arc<Replica>) {
     let (mut survey, mut surveyed) = (Survey::default(), ShardTimes::new());
     loop {
         sleep(if is_stalled { STALLED_PERIOD } else { PERIOD }).await;
+        let tried_at = replica.node.now();
         let pending = replica.storage.coverage().handovers();
         if pending != surveyed {
             (survey, surveyed) = (Survey::of(pending.shards()), pending);
@@ -30,8 +31,9 @@ pub(crate) async fn run(replica: Arc<Replica>) {
             finish(&replica, &surveyed, &mut survey).await;
         }
 
+        *replica.handovers_tried_at.lock() = tried_at;
         let pending = replica.storage.coverage().handovers();
-        let stalled = pending.at(replica.node.now() - STALLED_AFTER);
+        let stalled = pending.at(tried_at - STALLED_AFTER);
         let was_stalled = is_stalled;
         is_stalled = !stalled.is_empty() && stalled == pending.shards();
         if is_stalled && !was_stalled {

@@ -15,6 +15,8 @@ use crate::node::Node;
 const TIMEOUT: Duration = Duration::from_secs(2);
 /// A connection to another ingester is closed after this time without a call.
 const MAX_IDLE: Duration = Duration::from_secs(16);
+/// In a large cluster, it gets this time for each ingester, so that it outlasts a slow round of calls to all of them.
+const MAX_IDLE_PER_INGESTER: Duration = Duration::from_millis(600);
 
 /// The last answers of the other ingesters about some shards. An ingester whose coverage has not changed sends only its watermark again.
 #[derive(Default)]
@@ -152,6 +154,8 @@ pub(super) async fn close_idle_connections(node: Arc<Node>) {
     let ingesters = Callee::any(cluster::role_label(v1::Role::Ingester));
     loop {
         sleep(MAX_IDLE / 4).await;
-        node.components.channels.close_idle(&ingesters, MAX_IDLE);
+        let n_ingesters = node.cluster.borrow().members_of(v1::Role::Ingester).count();
+        let max_idle = MAX_IDLE.max(MAX_IDLE_PER_INGESTER * n_ingesters as u32);
+        node.components.channels.close_idle(&ingesters, max_idle);
     }
 }

@@ -172,6 +172,7 @@ impl Repairer {
             owned: &owned,
             is_leaving: cluster.member(me).map(v1::Member::state) == Some(v1::MemberState::Leaving),
             handovers: &handovers,
+            handovers_tried_at: *self.replica.handovers_tried_at.lock(),
             since: own.beginning.expired().end,
             n_copies: cluster.replication_factor,
             lifetimes: &cluster.lifetimes,
