@@ -10,14 +10,15 @@ use std::{
 };
 
 use axum::{Router, body::Bytes};
-use harness::{Api, Cluster, Query, command, equal, free_address};
+use futures::future::OptionFuture;
+use harness::{Cluster, Query, command, equal, free_address};
 use model::Millis;
 use tokio::{
     net::TcpListener,
     time::{Instant, sleep},
 };
 
-use self::meter::Meter;
+use self::meter::{Meter, System, query_millis};
 use super::scraper::scrape_config;
 use crate::{
     fleet_process::FleetProcess,
@@ -29,7 +30,7 @@ const N_TARGETS: usize = 300;
 const N_SERIES: usize = 100;
 const INTERVAL: Millis = Millis::from_seconds(15);
 /// The time in which each target is scraped twice, VictoriaMetrics shows the samples, and idle connections close.
-const SETTLING: Duration = Duration::from_secs(50);
+const SETTLING: Duration = Duration::from_secs(70);
 /// The time over which a steady state is measured: two intervals.
 const WINDOW: Duration = Duration::from_secs(30);
 const START_LIMIT: Duration = Duration::from_secs(300);
@@ -56,10 +57,7 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
     let mut columns = Vec::new();
     for &n in &args.ingesters {
         print_line(&format!("{n} ingesters …"));
-        let mut costs = measure(&workload, n, n == args.rolled).await?;
-        if let Some(binaries) = &args.victoria_metrics {
-            costs.extend(victoria::measure(binaries, &workload, n).await?);
-        }
+        let costs = measure(&args, &workload, n).await?;
         // A later size may fail, after many minutes.
         for (name, cost) in &costs {
             print_line(&format!("  {name}: {}", format_number(*cost)));
@@ -149,7 +147,7 @@ impl Workload {
     }
 }
 
-async fn measure(workload: &Workload, n: usize, is_rolled: bool) -> anyhow::Result<Costs> {
+async fn measure(args: &Args, workload: &Workload, n: usize) -> anyhow::Result<Costs> {
     let (name, mut costs) = (format!("pleiades-{n}"), Costs::new());
     let start = async || {
         let began = Instant::now();
@@ -160,30 +158,39 @@ async fn measure(workload: &Workload, n: usize, is_rolled: bool) -> anyhow::Resu
     let (cluster, seconds, megabytes) = start().await?;
     costs.extend([("start, s", seconds), ("start, MB written", megabytes)]);
 
+    let victoria = (args.victoria_metrics.as_deref())
+        .map(|binaries| victoria::start(binaries, workload, n))
+        .transpose()?;
+    let peer = victoria.as_ref().map(|victoria| &victoria.system);
     sleep(SETTLING).await;
     let names = [
         "all roles, millicores",
         "one ingester, millicores",
         "one ingester, kB/s",
     ];
-    costs.extend(names.into_iter().zip(steady(&cluster).await?));
-    costs.push((
+    let of_peer = OptionFuture::from(peer.map(|peer| peer.meter.millicores(WINDOW)));
+    let (own, of_peer) = tokio::join!(steady(&cluster), of_peer);
+    costs.extend(names.into_iter().zip(own?));
+    costs.extend(
+        ["VictoriaMetrics: all roles, millicores"]
+            .into_iter()
+            .zip(of_peer.transpose()?),
+    );
+
+    let names = [
         "query of a pod, CPU ms",
-        pod_query(&Meter(cluster.pids()?), &cluster.api()).await?,
-    ));
-    if is_rolled {
-        for member in cluster.members_of("ingester")? {
-            cluster.local(&["stop", &member.id]).await?;
-            // Its stand-ins need this time to cover its shards.
-            sleep(Duration::from_secs(12)).await;
-            cluster.start_member(&member.id, START_LIMIT).await?;
-        }
-        sleep(WINDOW).await;
-        costs.push((
-            "the same after a rolling restart",
-            pod_query(&Meter(cluster.pids()?), &cluster.api()).await?,
-        ));
+        "VictoriaMetrics: query of a pod, CPU ms",
+    ];
+    costs.extend(names.into_iter().zip(pod_query(&cluster, peer).await?));
+    if n == args.rolled {
+        restart_in_turn(&cluster).await?;
+        let names = [
+            "query of a pod after a rolling restart, CPU ms",
+            "VictoriaMetrics: query of a pod at that time, CPU ms",
+        ];
+        costs.extend(names.into_iter().zip(pod_query(&cluster, peer).await?));
     }
+    drop(victoria);
 
     cluster.kill().await?;
     let (cluster, seconds, megabytes) = start().await?;
@@ -237,12 +244,25 @@ async fn steady(cluster: &Cluster) -> anyhow::Result<[f64; 3]> {
     ])
 }
 
-/// Returns the CPU milliseconds of a query for one metric of one target.
-async fn pod_query(meter: &Meter, api: &Api) -> anyhow::Result<f64> {
+async fn restart_in_turn(cluster: &Cluster) -> anyhow::Result<()> {
+    for member in cluster.members_of("ingester")? {
+        cluster.local(&["stop", &member.id]).await?;
+        // Its stand-ins need this time to cover its shards.
+        sleep(Duration::from_secs(12)).await;
+        cluster.start_member(&member.id, START_LIMIT).await?;
+    }
+    sleep(WINDOW).await;
+    Ok(())
+}
+
+/// Returns the CPU milliseconds of a query for one metric of one target: in `cluster`, and then in `peer`.
+async fn pod_query(cluster: &Cluster, peer: Option<&System>) -> anyhow::Result<Vec<f64>> {
+    let own = System::of(cluster)?;
+    let systems = Vec::from_iter([&own].into_iter().chain(peer));
     let text = r#"max_over_time(up{instance="target-7"}[10m])"#;
-    equal(api.value("sum(up)").await?, N_TARGETS as f64)?;
-    equal(api.value(text).await?, 1.0)?;
-    meter
-        .query_millis(api, || Query::instant(text, now().as_seconds()))
-        .await
+    for System { api, .. } in &systems {
+        equal(api.value("sum(up)").await?, N_TARGETS as f64)?;
+        equal(api.value(text).await?, 1.0)?;
+    }
+    query_millis(&systems, || Query::instant(text, now().as_seconds())).await
 }

@@ -5,7 +5,10 @@ use harness::{Cluster, Query, equal, write_request};
 use model::{Labels, Millis, format_duration};
 use tokio::time::{interval, sleep};
 
-use super::{INTERVAL, Meter, N_SERIES, N_TARGETS, Workload};
+use super::{
+    INTERVAL, N_SERIES, N_TARGETS, Workload,
+    meter::{System, query_millis},
+};
 use crate::{
     duration, now, print_line,
     table::{Table, format_number, with_ratio},
@@ -48,6 +51,7 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<()> {
         Err(error) = keep_pushing(&clusters) => return Err(error),
     };
 
+    let systems = [System::of(&clusters[0])?, System::of(&clusters[1])?];
     let mut table = Table::new(["series", "graph", "large from the start", "grown"]);
     for (kind, job) in [("scraped", "fleet"), ("pushed", "sender")] {
         for length in [
@@ -60,12 +64,8 @@ pub(crate) async fn run(args: Args) -> anyhow::Result<()> {
                 end: grown_at.as_seconds() + length.as_seconds() / 2.0,
                 range: Some((length, INTERVAL)),
             };
-            let cost = async |cluster: &Cluster| {
-                Meter(cluster.pids()?)
-                    .query_millis(&cluster.api(), || query.clone())
-                    .await
-            };
-            let (large, grown) = (cost(&clusters[0]).await?, cost(&clusters[1]).await?);
+            let costs = query_millis(&systems.each_ref(), || query.clone()).await?;
+            let (large, grown) = (costs[0], costs[1]);
             table.push([
                 kind.to_owned(),
                 format_duration(length),

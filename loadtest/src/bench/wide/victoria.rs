@@ -2,17 +2,24 @@
 use std::path::Path;
 
 use harness::{Api, Process, command, free_address};
-use tokio::time::sleep;
 
-use super::{Meter, SETTLING, WINDOW, Workload, pod_query};
-use crate::table::Costs;
+use super::{
+    Workload,
+    meter::{Meter, System},
+};
 
-/// Measures `n` storage nodes with the programs in the directory `binaries`.
-pub(super) async fn measure(
+/// A running cluster, whose processes are killed on drop.
+pub(super) struct VictoriaMetrics {
+    pub(super) system: System,
+    _processes: Vec<Process>,
+}
+
+/// Starts `n` storage nodes with the programs in the directory `binaries`.
+pub(super) fn start(
     binaries: &Path,
     workload: &Workload,
     n: usize,
-) -> anyhow::Result<Costs> {
+) -> anyhow::Result<VictoriaMetrics> {
     let dir = workload.configure(&format!("victoria-metrics-{n}"), "")?;
     let mut processes = Vec::new();
     let mut start = |program: &str, flags: &[&str]| {
@@ -69,17 +76,11 @@ pub(super) async fn measure(
         ],
     )?;
 
-    sleep(SETTLING).await;
-    let meter = Meter(processes.iter().map(Process::pid).collect());
-    let api = Api::from_url(&format!("http://{select}/select/0/prometheus"));
-    Ok(vec![
-        (
-            "VictoriaMetrics: all roles, millicores",
-            meter.millicores(WINDOW).await?,
-        ),
-        (
-            "VictoriaMetrics: query of a pod, CPU ms",
-            pod_query(&meter, &api).await?,
-        ),
-    ])
+    Ok(VictoriaMetrics {
+        system: System {
+            meter: Meter(processes.iter().map(Process::pid).collect()),
+            api: Api::from_url(&format!("http://{select}/select/0/prometheus")),
+        },
+        _processes: processes,
+    })
 }
