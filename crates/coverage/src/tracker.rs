@@ -27,8 +27,8 @@ const MAX_SILENCE: Millis = Millis::from_seconds(5);
 const MAX_STALL: Millis = Millis::from_seconds(2);
 /// A target that this ingester learns of within this time begins, for queries, when it does. An election fits into it.
 const MAX_DISCOVERY_DELAY: Millis = Millis::from_seconds(30);
-/// The coverage of a shard that moves away ends at a multiple of this time. The new owner inherits each such edge, once for each member
-/// that it copies from, so that its coverage would have megabytes if dozens of ingesters left with edges of their own.
+/// When a shard moves away, the end of its coverage is rounded down to a multiple of this time. Ingesters that leave together then share
+/// one end. Otherwise the new owner would store a set of shards for each of their ends, which takes megabytes if dozens leave.
 const MOVE_GRID: Millis = Millis::from_seconds(2);
 /// The number of versions that are kept for queries in progress.
 const N_VERSIONS: usize = 64;

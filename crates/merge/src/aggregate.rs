@@ -18,7 +18,7 @@ const SAMPLES_PER_READ: usize = 32;
 /// A batch has at most this many series, unless it is a single group.
 const BATCH_SERIES: u64 = 128;
 
-/// Passes the series of each of some groups in a selection to its last argument, in their order.
+/// Reads a batch of groups. The arguments are the index of the selection, the keys of the groups, and a visitor that gets each group in that order.
 pub type ReadBatch<'g> =
     dyn Fn(usize, &[GroupKey], &mut GroupVisitor<'_>) -> Result<(), EvalError> + Sync + 'g;
 /// Receives the series of a group, or `None` if the group must be opened.

@@ -294,7 +294,7 @@ impl FloatReader<'_> {
         Some(())
     }
 
-    /// Gives the selected series of the dictionary `id` their buffers, unless they have them.
+    /// Finds the labels of the selected series of the dictionary `id`, in memory or else in the store. Returns `None` if that fails.
     fn load_labels(&mut self, current: Current<'_>, id: DictionaryId) -> Option<()> {
         let (db, ordinals) = (&self.pinned.db, current.selection.get(&id)?);
         if !self.series.has_dictionary(id) {

@@ -35,7 +35,7 @@ struct Family {
 }
 
 impl UnsealedFamilies {
-    /// The families among `names` may have any times until [`Self::limit_inherited`].
+    /// Lists the column families `names` of an opened store. Until [`Self::limit_inherited`] is called, they are assumed to have data of any time.
     pub(super) fn new<'n>(names: impl IntoIterator<Item = &'n String> + Copy) -> Self {
         let listed = list(names);
         let inherited_end = if listed.is_empty() {

@@ -121,8 +121,9 @@ impl SeriesBuffers {
         (!has_deleted).then_some(())
     }
 
-    /// Ends the group, and returns the series with samples. Blocks store buckets in an order of their own, so the series of a group that
-    /// `is_compacted` are sorted.
+    /// Ends the group, and returns its series that have samples.
+    ///
+    /// If the group `is_compacted` into blocks, they are sorted by their labels, since blocks change the order of a histogram's buckets.
     pub(super) fn finish(&mut self, is_compacted: bool) -> &[Series] {
         let mut n_kept = 0;
         for (index, next) in self.next_rows.iter().enumerate() {
