@@ -14,10 +14,12 @@ use crate::read::{Reach, explain::Handling};
 
 /// How far the rows of an ingester reach beyond its coverage: by a handover, a last scrape, or the delay of pushes.
 const MARGIN: Millis = Millis::from_seconds(75);
-/// A **calm** run has the steps between two moves. Only this many of the longest become pieces, since each piece looks up all series.
+/// The steps between two moves are a **calm** run. Each run that becomes a piece looks up all series again, so only this many do: the longest.
 const MAX_CALM_RUNS: usize = 8;
 /// Merging a shorter run in the querier takes less time than a piece of its own.
 const MIN_CALM: Millis = Millis::from_seconds(15 * 60);
+/// The same with pushed groups, whose replicas are compared once more for each piece.
+const MIN_PUSHED_CALM: Millis = Millis::from_seconds(45 * 60);
 /// The lengths of volumes in days. Replicas of a pushed group are compared by whole blocks, which end with their volume at the latest.
 const VOLUME_DAYS: [i64; 3] = [1, 4, MAX_VOLUME_DAYS];
 
@@ -88,11 +90,16 @@ impl Moves {
         let ends = troubled
             .map(|time| end.min(time.start - reach.after))
             .chain([end]);
+        let min_calm = if self.has_pushed {
+            MIN_PUSHED_CALM
+        } else {
+            MIN_CALM
+        };
         // Each piece reads its whole window, which must not outweigh its steps.
         let mut calm = Vec::from_iter(
             starts
                 .zip(ends)
-                .filter(|(start, end)| *end - *start > MIN_CALM.max(before + after)),
+                .filter(|(start, end)| *end - *start > min_calm.max(before + after)),
         );
         calm.sort_by_key(|(start, end)| *start - *end);
         calm.truncate(MAX_CALM_RUNS);
@@ -164,6 +171,7 @@ mod tests {
             starts("sum(x)", 4000, &[2000], true),
             [0, 1437, 1988, 2015, 2887]
         );
+        assert_eq!(starts("sum(x)", 60, &[30], true), [0]);
     }
 
     #[test]
