@@ -127,6 +127,10 @@ impl Needed<'_> {
             slots: start - MAX_SCRAPE_DELAY..last,
         };
         let mut missing = missing(arrivals, answers, &self.cluster.lifetimes);
+        // Discoverers that have lost their disks know no ingester until the first one returns.
+        if self.cluster.lifetimes.is_empty() {
+            (missing.silent).insert(&ShardSet::ALL, start..end + Millis::new(1));
+        }
         // A disk drops only days that the archive has, which reports its own holes. Other disks may keep these days for longer.
         for (_, Coverage { beginning, .. }) in answers {
             if let Some((archived, first_kept)) = beginning.archived.zip(beginning.first_kept) {
@@ -154,6 +158,17 @@ mod tests {
     use crate::testing::{at, cluster_of, range};
 
     const HOUR: i64 = 3_600_000;
+
+    #[test]
+    fn a_cluster_without_any_ingester_has_no_complete_answer() {
+        let needed = Needed {
+            cluster: &cluster_of(&[]),
+            range: range(HOUR, HOUR),
+            now: at(2 * HOUR),
+        };
+        let missing = needed.missing_from(&[]).unwrap();
+        assert_eq!((missing.n_shards, missing.is_lost), (N_SHARDS, false));
+    }
 
     #[test]
     fn a_day_that_only_some_ingesters_have_dropped_is_missed() {

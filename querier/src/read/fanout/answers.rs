@@ -79,6 +79,8 @@ impl<T> Answers<T> {
             )
         } else if missing.is_lost {
             format!("{missing} are missing: the disks that had them were lost")
+        } else if failures.is_empty() && self.coverages.is_empty() {
+            format!("{missing} are missing: no ingester has joined the cluster yet")
         } else {
             format!("{missing} are missing: {}", failures.join("; "))
         }
