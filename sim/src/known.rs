@@ -50,7 +50,7 @@ known_faults! {
     }
     LOSSY_LEADER_STAYS {
         effect: "A leader that loses many incoming packets keeps the lead while another discoverer gets through. An ingester may then be without a lease for seconds, in which queries are slow or have a warning.",
-        runs: ["193 gray"],
+        runs: ["6727 gray", "193 gray"],
     }
     LOSSY_RULER_SKIPS_EVALUATION {
         effect: "A ruler that loses some packets gets its groups back after good probes. While they pass back and forth, a group may skip one evaluation. The ruler is named.",

@@ -135,6 +135,18 @@ pub const SCENARIOS: &[Scenario] = &[
         at(42, NewTargets),
         at(46, Delete),
     ]),
+    scenario("restore-from-outdated-ingester", &[
+        during(18, 52, Ingester(0), Kill),
+        at(20, Join),
+        at(20, Join),
+        at(20, Join),
+        during(48, 62, Ingester(1), Kill),
+        during(48, 62, Ingester(2), Kill),
+        during(48, 90, Ingester(3), Kill),
+        during(48, 90, Ingester(4), Kill),
+        during(48, 90, Ingester(5), Kill),
+        during(49, 51, Cluster, LostDiscoverers),
+    ]),
     scenario("lost-lease", &[during(18, 36, Ingester(0), Partition(Scope::Members))]),
     scenario("response-during-pause", &[
         during(20, 29, Ingester(0), Partition(Scope::Everybody)),

@@ -69,11 +69,16 @@ impl Observations {
     }
 
     fn set_cluster(&mut self, cluster: Arc<Cluster>) {
-        let before = self.ingesters();
-        self.cluster = cluster;
+        let before = std::mem::replace(&mut self.cluster, cluster);
         let after = self.ingesters();
-        let left = before.into_iter().filter(|host| !after.contains(host));
-        self.departures.extend(left);
+        // After a restore from an outdated ingester, the state lacks the later ones until a newer ingester is back.
+        let is_known = |node| self.cluster.lifetimes.iter().any(|one| one.node.0 == node);
+        let known = before
+            .members_of(Role::Ingester)
+            .filter(|member| is_known(member.node));
+        let hosts = known.filter_map(|member| member.id.parse().ok());
+        self.departures
+            .extend(hosts.filter(|host| !after.contains(host)));
     }
 
     pub(crate) fn ingesters(&self) -> Vec<Host> {

@@ -9,6 +9,7 @@ use proto::{
 use runtime::{Channels, TracedChannel};
 use tokio::sync::watch;
 use tonic::{Code, Status};
+use tracing::debug;
 
 use crate::MemberChannels as _;
 
@@ -133,6 +134,19 @@ impl Discoverers {
         F: Future<Output = Result<T, Status>>,
     {
         self.on_leader_within(ATTEMPT, call).await
+    }
+
+    /// Offers a state to a leader that lacks it. Returns true if the leader has got the offer.
+    pub(crate) async fn offer(&self, request: v1::RestoreRequest) -> bool {
+        let offered = self.on_leader(|mut client| {
+            let request = request.clone();
+            async move { client.restore(request).await }
+        });
+        let offered = offered.await;
+        if let Err(status) = &offered {
+            debug!(error = status.message(), "offering the state failed");
+        }
+        offered.is_ok()
     }
 
     async fn on_leader_within<T, F>(

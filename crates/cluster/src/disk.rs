@@ -71,6 +71,22 @@ impl Past {
         }
     }
 
+    /// Returns true if `next` has never heard of the newest ingester that this one knows, since it was restored from an outdated ingester.
+    pub(crate) fn knows_more_ingesters(&self, cluster: &Cluster, next: &Cluster) -> bool {
+        let members = match &self.state {
+            Some(saved) if cluster.epoch == 0 => &saved.members,
+            _ => &cluster.members,
+        };
+        let ingesters = members
+            .iter()
+            .filter(|member| member.role() == v1::Role::Ingester);
+        let newest = ingesters
+            .map(|member| member.node)
+            .max()
+            .filter(|_| self.is_bound);
+        newest.is_some_and(|node| next.lifetimes.iter().all(|known| known.node.0 != node))
+    }
+
     /// Returns the newest state of this member, for discoverers that have lost theirs: `cluster`, or else the saved state.
     pub(crate) fn offer(&self, cluster: &Cluster) -> v1::RestoreRequest {
         let saved = self.state.as_deref();

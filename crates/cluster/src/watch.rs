@@ -1,11 +1,17 @@
 //! Follows the state of the cluster: one discoverer at a time, the next one when a stream ends or lags, and the ingesters while none answers.
-use std::{sync::Arc, time::Duration};
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering::Relaxed},
+    },
+    time::Duration,
+};
 
 use futures::{Stream, StreamExt as _, stream};
 use proto::v1;
 use runtime::{Chain, Channels, Tasks};
 use tokio::sync::{Notify, watch};
-use tonic::{Status, Streaming};
+use tonic::{Code, Status, Streaming};
 use tracing::{debug, warn};
 
 use crate::{Cluster, Discoverers, Past, cache};
@@ -38,12 +44,13 @@ pub(crate) fn follow_after(
     let (to, cluster) = watch::channel(Arc::default());
     tasks.spawn_until_stopped("cluster watch", async move {
         let (unanswered, channels) = (Notify::new(), &discoverers.channels);
+        let has_offered = AtomicBool::new(false);
         let watch = async {
             let mut patience = MIN_PATIENCE;
             for address in discoverers.addresses().iter().cycle() {
                 let follow = async {
                     match open(&discoverers, address, role).await {
-                        Ok(states) => publish(states, address, &past, channels, &to).await,
+                        Ok(states) => publish(states, address, &past, &has_offered, channels, &to).await,
                         Err(status) => {
                             unanswered.notify_one();
                             status
@@ -56,6 +63,10 @@ pub(crate) fn follow_after(
                     () = until_behind(&discoverers, &to, &mut patience) => Status::unavailable("it lags behind the leader"),
                 };
                 debug!(%address, error = ended.message(), "cluster watch ended");
+                if ended.code() == Code::Aborted {
+                    let request = past.offer(&Arc::clone(&to.borrow()));
+                    has_offered.store(discoverers.offer(request).await, Relaxed);
+                }
                 tokio::time::sleep(RETRY).await;
             }
         };
@@ -65,7 +76,7 @@ pub(crate) fn follow_after(
                 let known = Arc::clone(&to.borrow());
                 if let Some(newer) = cache::newer_state(&discoverers, role, &known).await {
                     let states = stream::iter([Ok(newer)]);
-                    publish(states, "an ingester", &past, channels, &to).await;
+                    publish(states, "an ingester", &past, &has_offered, channels, &to).await;
                 }
                 tokio::time::sleep(CACHE_INTERVAL).await;
             }
@@ -112,10 +123,13 @@ async fn open(
 }
 
 /// Publishes the states of one stream, except those that are older than the published one. Returns why the stream ended.
+///
+/// A state that lacks known ingesters ends the stream with [`Code::Aborted`], unless the member `has_offered` them to the leader.
 async fn publish(
     mut messages: impl Stream<Item = Result<v1::ClusterState, Status>> + Unpin,
     address: &str,
     past: &Past,
+    has_offered: &AtomicBool,
     channels: &Channels,
     to: &watch::Sender<Arc<Cluster>>,
 ) -> Status {
@@ -131,6 +145,10 @@ async fn publish(
             Err(status) => return status,
         };
         if past.admits(&to.borrow(), &reported) {
+            if past.knows_more_ingesters(&to.borrow(), &reported) && !has_offered.load(Relaxed) {
+                return Status::aborted("the state lacks ingesters");
+            }
+            has_offered.store(false, Relaxed);
             // Whoever sees a member must be able to reach it, however late its name resolves.
             channels.set_ips(reported.ips());
             to.send_replace(Arc::clone(&reported));
@@ -170,7 +188,15 @@ mod tests {
             }));
             let messages = stream::iter(messages.clone()).take(n_messages);
             let channels = Channels::new(Arc::new(runtime::Tcp));
-            publish(messages, "discoverer", &Past::default(), &channels, &to).await;
+            publish(
+                messages,
+                "discoverer",
+                &Past::default(),
+                &AtomicBool::new(false),
+                &channels,
+                &to,
+            )
+            .await;
             let cluster = to.borrow();
             (
                 cluster.version,

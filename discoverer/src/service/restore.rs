@@ -34,7 +34,7 @@ impl Service {
     pub(super) async fn take_offer(&self, request: v1::RestoreRequest) -> Result<(), Status> {
         let seen = Seen::from(request.seen.unwrap_or_default());
         if !self.group.current().is_behind(seen) {
-            return Ok(());
+            return self.take_late_offer(offered(request)?).await;
         }
         let is_due = self.leases.with(|leases, now| {
             let (first, newest) = leases.offers.get_or_insert((now, seen.version));
@@ -45,14 +45,29 @@ impl Service {
         if !is_due {
             return Ok(());
         }
-        let known = request.state.map(State::offered).transpose();
-        let known = known.map_err(|error| Status::invalid_argument(Chain(&error).to_string()))?;
-        let (known, at) = (known.map(Box::new), self.clock.now());
-        let command = Command::Restore { seen, known, at };
-        match self.group.write(&command).await? {
+        let (known, at) = (offered(request)?.map(Box::new), self.clock.now());
+        self.commit_restore(&Command::Restore { seen, known, at })
+            .await?;
+        Ok(())
+    }
+
+    /// Takes the ingesters that the state lacks from an offer that has come after the restore.
+    async fn take_late_offer(&self, known: Option<State>) -> Result<(), Status> {
+        let command =
+            known.and_then(|known| self.group.current().add_missed(&known, self.clock.now()));
+        match command {
+            Some(command) if !self.commit_restore(&command).await? => {
+                Err(Status::aborted("the state has changed meanwhile"))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Commits a restore. Returns false if another change came first.
+    async fn commit_restore(&self, command: &Command) -> Result<bool, Status> {
+        match self.group.write(command).await? {
             Outcome::Rejected(reason) => return Err(Status::invalid_argument(reason)),
-            // Another offer was committed meanwhile.
-            Outcome::Unchanged => return Ok(()),
+            Outcome::Unchanged => return Ok(false),
             _ => {}
         }
         // The numbers of the members have changed.
@@ -61,6 +76,11 @@ impl Service {
             epoch = self.group.current().epoch(),
             "the state was restored from what an ingester knows"
         );
-        Ok(())
+        Ok(true)
     }
+}
+
+fn offered(request: v1::RestoreRequest) -> Result<Option<State>, Status> {
+    let known = request.state.map(State::offered).transpose();
+    known.map_err(|error| Status::invalid_argument(Chain(&error).to_string()))
 }

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use cluster::Seen;
 use model::{Deletion, TimeRange, Timestamp};
 
-use super::{ConfigBundle, EpochMap, Outcome, Role, State};
+use super::{Command, ConfigBundle, EpochMap, MAX_ENDED_MEMBERS, Outcome, Role, State};
 
 /// How far the version advances. Other members may have seen later versions than the ingester did.
 pub const VERSION_GAP: u64 = 1000;
@@ -30,6 +30,38 @@ impl State {
     pub fn is_behind(&self, seen: Seen) -> bool {
         let own = self.seen();
         (seen.cluster, own.cluster) != (0, 0) && !seen.is_foreign_to(own) && seen.is_ahead_of(own)
+    }
+
+    /// Returns the command that adds the ingesters of `known` of which this state has never heard, if there are any.
+    ///
+    /// They may have the only copies of samples. Without them, the others would take those times for complete.
+    pub fn add_missed(&self, known: &Self, at: Timestamp) -> Option<Command> {
+        // If the list of ended members is full, an unknown ingester may have ended long ago.
+        if known.seen().cluster != self.seen().cluster || self.ended.len() >= MAX_ENDED_MEMBERS {
+            return None;
+        }
+        let mut whole = self.clone();
+        for (node, member) in known.ingesters() {
+            let is_known = self.members.contains_key(&node)
+                || self.ended.iter().any(|ended| ended.node == node)
+                || self.node(Role::Ingester, &member.id).is_some();
+            if !is_known {
+                let mut member = member.clone();
+                member.set_lease(false, at);
+                whole.members.insert(node, member);
+            }
+        }
+        if whole.members.len() == self.members.len() {
+            return None;
+        }
+
+        // Discoverers of every release can apply a restore. It has no effect if the state has changed meanwhile.
+        whole.version += 1;
+        Some(Command::Restore {
+            seen: whole.seen(),
+            known: Some(Box::new(whole)),
+            at,
+        })
     }
 
     /// Continues after what an ingester has `seen`, with the members and deletions of the state that it has `known`.

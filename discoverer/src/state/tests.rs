@@ -566,6 +566,32 @@ fn empty_and_older_states_continue_after_what_an_ingester_knows() {
 }
 
 #[test]
+fn ingesters_that_a_restore_has_missed_return_with_their_numbers() {
+    let stale = cluster_after(7, &[]);
+    let grown = cluster_after(7, &[joining_with_disk("new", 0), set_map(1, 2)]);
+    let mut state = State::default();
+    restore(&mut state, stale.seen(), Some(&stale));
+    assert!(!state.is_behind(grown.seen()));
+    assert!(state.add_missed(&stale, at(100)).is_none());
+
+    let command = state.add_missed(&grown, at(100)).unwrap().encode();
+    let apply = |state: &mut State| state.apply(Command::decode(&command).unwrap());
+    let mut changed = state.clone();
+    changed.apply(joining(Role::Querier, "q", "q:1"));
+    assert_eq!(apply(&mut changed), Outcome::Unchanged);
+    assert_eq!(apply(&mut state), Outcome::Changed);
+    let node = grown.node(Role::Ingester, "new").unwrap();
+    let member = &state.members[&node];
+    assert_eq!((member.joined, member.away_since()), (at(7), Some(at(100))));
+
+    state.apply(Command::RemoveMember { node, at: at(101) });
+    assert!(
+        state.add_missed(&grown, at(102)).is_none(),
+        "it was given up"
+    );
+}
+
+#[test]
 fn another_cluster_changes_nothing_and_an_adopted_disk_only_the_counters() {
     let other = cluster_after(8, &[deleting("x", 1), set_map(1, 2)]);
     let mut state = cluster_after(7, &[]);

@@ -12,7 +12,7 @@ use tokio::{
     time::{Instant, MissedTickBehavior},
 };
 use tonic::{Code, Status};
-use tracing::{debug, info, warn};
+use tracing::{info, warn};
 
 use super::{Load, Renewal, lease_log::LeaseLog, usage::UsageMeter};
 use crate::{
@@ -182,13 +182,7 @@ impl Holder {
     /// Offers what this member knows to a leader that lacks it.
     async fn offer_state(&self) {
         let request = self.past.offer(&Arc::clone(&self.cluster.borrow()));
-        let offered = self.discoverers.on_leader(|mut client| {
-            let request = request.clone();
-            async move { client.restore(request).await }
-        });
-        if let Err(status) = offered.await {
-            debug!(error = status.message(), "offering the state failed");
-        }
+        self.discoverers.offer(request).await;
     }
 
     async fn heartbeat(
