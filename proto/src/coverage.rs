@@ -19,6 +19,7 @@ impl From<&Coverage> for v1::Coverage {
             first_kept_millis: coverage.beginning.first_kept.map(Timestamp::as_millis),
             dropped_until_millis: coverage.beginning.dropped_until.as_millis(),
             archived: coverage.beginning.archived.map(Into::into),
+            newest_ingester: coverage.newest_ingester.map(|node| node.0),
         }
     }
 }
@@ -43,6 +44,7 @@ impl TryFrom<v1::Coverage> for Coverage {
             heard: heard.map(decode).collect::<Result<_, _>>()?,
             watermark: Timestamp::from_millis(message.watermark_millis),
             beginning,
+            newest_ingester: message.newest_ingester.map(NodeId),
         })
     }
 }
@@ -130,6 +132,7 @@ mod tests {
             late_targets: ShardTimes::new(),
             heard: [(NodeId(7), since(Shard(3).into(), 1))].into(),
             watermark: Timestamp::from_millis(9),
+            newest_ingester: Some(NodeId(8)),
         };
         assert_eq!(
             Coverage::try_from(v1::Coverage::from(&coverage)),

@@ -336,9 +336,8 @@ fn each_known_fault_still_shows() {
 
 #[test]
 fn a_restore_from_an_outdated_ingester_forgets_no_other() {
-    // Seed 1 still fails: a query comes between the join of a newer ingester and its offer (`docs/internals/replication/README.md`, known limits).
-    let runs = [0, 2].map(|seed| format!("{seed} {OUTDATED_RESTORE}"));
-    let (failures, _) = simulate_all(runs.into_iter());
+    let runs = (0..3).map(|seed| format!("{seed} {OUTDATED_RESTORE}"));
+    let (failures, _) = simulate_all(runs);
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
 }
 

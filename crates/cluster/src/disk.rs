@@ -71,7 +71,7 @@ impl Past {
         }
     }
 
-    /// Returns true if `next` has never heard of the newest ingester that this one knows, since it was restored from an outdated ingester.
+    /// Returns true if `next` lacks the newest ingester of `cluster`, or else of the saved state. That happens after a restore from an outdated ingester.
     pub(crate) fn knows_more_ingesters(&self, cluster: &Cluster, next: &Cluster) -> bool {
         let members = match &self.state {
             Some(saved) if cluster.epoch == 0 => &saved.members,

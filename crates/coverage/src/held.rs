@@ -22,6 +22,14 @@ pub struct Lifetime {
 }
 
 impl Lifetime {
+    /// Stands for ingesters that a state of the cluster lacks. They may have any rows.
+    pub const UNKNOWN: Self = Self {
+        node: NodeId(u32::MAX),
+        joined: Timestamp::MIN,
+        ended: None,
+        is_lost: false,
+    };
+
     /// Returns all pairs for which the ingester may have rows that others lack.
     pub(crate) fn pairs(&self) -> ShardTimes {
         ShardTimes::of(ShardSet::ALL, self.time())
@@ -50,6 +58,8 @@ pub struct Coverage {
     pub watermark: Timestamp,
     /// Where its samples begin.
     pub beginning: Beginning,
+    /// The member with the highest number that the ingester knows. It may have the rows that are missing here.
+    pub newest_ingester: Option<NodeId>,
 }
 
 /// Where the samples of an ingester begin. Each one applies retention by size on its own, so that they may differ.
@@ -91,6 +101,13 @@ impl Coverage {
         let after = self.watermark + Millis::new(1);
         self.remove(&ShardSet::ALL, after..resumed);
         self
+    }
+
+    /// Returns true if the ingester knows one that is not among `lifetimes`, which are thus outdated or were restored from an outdated disk.
+    pub fn knows_more_than(&self, lifetimes: &[Lifetime]) -> bool {
+        // The newest members come last.
+        let is_unknown = |node| lifetimes.iter().rev().all(|member| member.node != node);
+        self.newest_ingester.is_some_and(is_unknown)
     }
 
     /// Records a hole in which anything may be missing.
@@ -154,6 +171,7 @@ impl Coverage {
                 .collect(),
             watermark: self.watermark,
             beginning: self.beginning,
+            newest_ingester: self.newest_ingester,
             ..Self::default()
         }
     }
@@ -186,6 +204,7 @@ impl Coverage {
                 first_kept: self.beginning.first_kept.max(other.beginning.first_kept),
                 archived: other.beginning.archived,
             },
+            newest_ingester: self.newest_ingester.max(other.newest_ingester),
         }
     }
 

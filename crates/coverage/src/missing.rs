@@ -42,7 +42,7 @@ impl From<Range<Timestamp>> for Arrivals {
 /// Returns what is missing of `arrivals` if only the ingesters of `answers` answered.
 ///
 /// A pair is complete if an answer covers it, or if every ingester that was a member then has answered or was heard by one that
-/// did. Nothing is missing of the time that no answering ingester keeps.
+/// did. That includes members that only an answer knows. Nothing is missing of the time that no answering ingester keeps.
 pub fn missing(
     arrivals: impl Into<Arrivals>,
     answers: &[(NodeId, &Coverage)],
@@ -60,8 +60,10 @@ pub fn missing(
         };
         time.start.max(pushes.start)..time.end.min(pushes.end)
     };
+    let has_unknown = (answers.iter()).any(|(_, coverage)| coverage.knows_more_than(lifetimes));
     let absent = lifetimes
         .iter()
+        .chain(has_unknown.then_some(&Lifetime::UNKNOWN))
         .filter(|member| !answered.contains(&member.node) && !time_of(member).is_empty());
     let Some(doubtful) = absent
         .clone()
@@ -188,6 +190,22 @@ mod tests {
         assert!(check(&both[..1], 30_000).is_nothing());
         // Both were down: nobody has more.
         assert!(check(&[(NodeId(1), &hole), (NodeId(2), &hole)], 0).is_nothing());
+    }
+
+    #[test]
+    fn a_hole_is_missing_while_an_answer_knows_an_ingester_that_the_state_lacks() {
+        let coverage = Coverage {
+            newest_ingester: Some(NodeId(2)),
+            ..with_hole()
+        };
+        let (one, two) = ((NodeId(1), &coverage), (NodeId(2), &coverage));
+        let members = [member(1, false), member(2, false)];
+        assert_eq!(
+            missing(at(0)..at(80_000), &[one], &members[..1]).silent,
+            ShardTimes::of(ShardSet::ALL, at(10_000)..at(20_000))
+        );
+        assert!(missing(at(30_000)..at(80_000), &[one], &members[..1]).is_nothing());
+        assert!(missing(at(0)..at(80_000), &[one, two], &members).is_nothing());
     }
 
     #[test]

@@ -346,6 +346,8 @@ impl Tracker {
     fn report(&mut self, now: Timestamp) {
         let mut report = self.own.clone();
         report.watermark = report.watermark.min(self.known.confirmed);
+        let members = self.lifetimes.iter().filter(|one| one.ended.is_none());
+        report.newest_ingester = members.map(|member| member.node).max();
         if self.is_overdue(now) {
             let unconfirmed = self.known.confirmed + CERTAIN_LEASE..Timestamp::MAX;
             report.remove(&ShardSet::ALL, unconfirmed);
@@ -398,7 +400,8 @@ impl Tracker {
 /// Returns all of `coverage` but its watermark.
 fn claims(coverage: &Coverage) -> impl PartialEq {
     let holes = (&coverage.missed_slots, &coverage.late_targets);
-    (&coverage.rows, holes, &coverage.heard, coverage.beginning)
+    let others = (&coverage.heard, coverage.newest_ingester);
+    (&coverage.rows, holes, others, coverage.beginning)
 }
 
 /// Returns the time in which a push of `now` reaches all replicas. It has whole seconds, so that the coverage changes less often.

@@ -93,6 +93,8 @@ impl Survey {
             watermark: Timestamp::MAX,
         };
         for (member, answer) in answers {
+            // A hole must not close with this answer, since an unknown ingester may have its rows.
+            let answer = answer.filter(|one| !one.coverage.knows_more_than(&cluster.lifetimes));
             let Some(answer) = answer else {
                 peers.is_incomplete |= has_lease(member);
                 continue;

@@ -377,12 +377,7 @@ fn ingesters_of(cluster: &Cluster) -> BTreeSet<u32> {
 /// Returns `cluster` with one more ingester, which may have any data and does not answer.
 fn with_unknown_ingester(cluster: &Cluster) -> Cluster {
     let mut cluster = cluster.clone();
-    cluster.lifetimes.push(Lifetime {
-        node: NodeId(u32::MAX),
-        joined: Timestamp::MIN,
-        ended: None,
-        is_lost: false,
-    });
+    cluster.lifetimes.push(Lifetime::UNKNOWN);
     cluster
 }
 

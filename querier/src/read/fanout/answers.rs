@@ -81,6 +81,8 @@ impl<T> Answers<T> {
             format!("{missing} are missing: the disks that had them were lost")
         } else if failures.is_empty() && self.coverages.is_empty() {
             format!("{missing} are missing: no ingester has joined the cluster yet")
+        } else if failures.is_empty() {
+            format!("{missing} are missing: the discoverers do not know all ingesters yet")
         } else {
             format!("{missing} are missing: {}", failures.join("; "))
         }
