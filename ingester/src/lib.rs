@@ -139,6 +139,7 @@ pub fn run(
         );
         let node = Arc::new(Node::new(
             components,
+            membership.clone(),
             cluster,
             settings.member.identity.id.clone(),
             saved.disk.node,

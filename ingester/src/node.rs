@@ -3,20 +3,28 @@ mod ask_all;
 mod pace;
 mod steadiness;
 
-use std::sync::{
-    Arc,
-    atomic::{AtomicU32, Ordering},
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicU32, Ordering},
+    },
+    time::Duration,
 };
 
-use cluster::Cluster;
+use cluster::{Cluster, Membership};
 use hashring::Replicas;
-use model::{GroupKey, NodeId, Outcome, Stamp, Timestamp};
+use model::{GroupKey, NodeId, Outcome, Stamp, Timestamp, protocol::HEARTBEAT};
 use parking_lot::Mutex;
 use runtime::{Components, Offload};
 use tokio::sync::watch;
 
-pub(crate) use self::pace::Pace;
-use self::steadiness::Steadiness;
+use self::{
+    pace::{Latency, MustYield, Pace},
+    steadiness::Steadiness,
+};
+
+/// A leader that takes longer to answer a heartbeat is overloaded, or gone.
+const MAX_HEARTBEAT_DELAY: Duration = Duration::from_millis(200);
 
 /// This ingester as a member of the cluster.
 pub(crate) struct Node {
@@ -24,6 +32,10 @@ pub(crate) struct Node {
     /// The states of the cluster whose deletions are applied.
     pub(crate) cluster: watch::Receiver<Arc<Cluster>>,
     pub(crate) started_at: Timestamp,
+    latency: Latency,
+    is_leader_late: Box<MustYield>,
+    /// The same while the lease is still valid.
+    is_lease_at_risk: Box<MustYield>,
     /// The value of `--id`.
     name: String,
     /// The number of this ingester; 0 before it first joins the cluster.
@@ -36,15 +48,22 @@ pub(crate) struct Node {
 impl Node {
     pub(crate) fn new(
         components: Components,
+        membership: Membership,
         cluster: watch::Receiver<Arc<Cluster>>,
         name: String,
         id: NodeId,
         saved_epoch: u64,
         last_seen: Timestamp,
     ) -> Self {
+        let other = membership.clone();
         Self {
             started_at: components.clock.now(),
             steadiness: Mutex::new(Steadiness::new(last_seen, components.clock.now())),
+            latency: Latency::default(),
+            is_leader_late: Box::new(move || is_leader_late(&other)),
+            is_lease_at_risk: Box::new(move || {
+                membership.is_leased() && is_leader_late(&membership)
+            }),
             components,
             cluster,
             name,
@@ -63,6 +82,16 @@ impl Node {
         cluster
             .member(number)
             .is_some_and(|member| member.id == self.name)
+    }
+
+    /// Begins a round of sending, which must keep up without discoverers, too. So it waits for the leader only while that can save the lease.
+    pub(crate) fn sending_pace(&self) -> Pace<'_> {
+        Pace::new(&self.latency, &*self.is_lease_at_risk)
+    }
+
+    /// Begins a round of repair or handover. Each second without a lease would add to its work.
+    pub(crate) fn repair_pace(&self) -> Pace<'_> {
+        Pace::new(&self.latency, &*self.is_leader_late)
     }
 
     pub(crate) fn offload(&self) -> Offload {
@@ -123,4 +152,9 @@ impl Node {
         let map = cluster.map().filter(|_| cluster.epoch == epoch);
         map.is_some_and(|map| map.owners(key.shard()).any(|node| node == self.id()))
     }
+}
+
+fn is_leader_late(membership: &Membership) -> bool {
+    let renewed = membership.confirmed(&membership.cluster().borrow());
+    renewed.is_none_or(|at| at.elapsed() > HEARTBEAT + MAX_HEARTBEAT_DELAY)
 }

@@ -20,10 +20,14 @@ const MAX_TURN_WITHOUT_LEASE: Duration = Duration::from_millis(50);
 
 impl Node {
     /// Runs the `calls` to other ingesters. Returns their results in another order, since each ingester begins with another peer.
-    pub(crate) async fn ask_all<F: Future>(&self, mut calls: Vec<(NodeId, F)>) -> Vec<F::Output> {
+    pub(crate) async fn ask_all<F: Future>(
+        &self,
+        pace: Pace<'_>,
+        mut calls: Vec<(NodeId, F)>,
+    ) -> Vec<F::Output> {
         calls.sort_by_key(|(node, _)| node.0.wrapping_sub(self.id().0));
         let leased = BTreeSet::from_iter(self.replicas().healthy_members());
-        let turns = Turns::new();
+        let turns = Turns::new(pace);
         let mut waiting = Vec::new();
         for (node, call) in calls {
             waiting.push(turns.run(leased.contains(&node), Box::pin(call)));
@@ -33,19 +37,19 @@ impl Node {
 }
 
 /// Decides when each call of a round begins.
-struct Turns {
-    /// The call that begins next has the only permit, so that pauses do not overlap.
+struct Turns<'l> {
+    /// Has one permit, which a call holds while it waits to begin. So the calls pause one after the other.
     next: Semaphore,
     running: Semaphore,
-    pace: Mutex<Pace>,
+    pace: Mutex<Pace<'l>>,
 }
 
-impl Turns {
-    fn new() -> Self {
+impl<'l> Turns<'l> {
+    fn new(pace: Pace<'l>) -> Self {
         Self {
             next: Semaphore::new(1),
             running: Semaphore::new(CONCURRENCY),
-            pace: Mutex::default(),
+            pace: Mutex::new(pace),
         }
     }
 
@@ -79,10 +83,12 @@ mod tests {
     use tokio::time::sleep;
 
     use super::*;
+    use crate::node::Latency;
 
     /// Returns the milliseconds at which 100 calls begin, given whether each peer has a lease and how long it takes.
     async fn beginnings(peer: impl Fn(usize) -> (bool, u64)) -> Vec<u128> {
-        let (turns, start) = (Turns::new(), Instant::now());
+        let latency = Latency::default();
+        let (turns, start) = (Turns::new(Pace::new(&latency, &|| false)), Instant::now());
         let call = |(has_lease, millis)| {
             let call = async move {
                 let began = start.elapsed().as_millis();
@@ -97,6 +103,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn prompt_peers_are_asked_without_pauses() {
         assert_eq!(beginnings(|_| (true, 2)).await[99], 48);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_network_causes_no_pauses_but_the_same_delay_on_a_fast_one_does() {
+        assert_eq!(beginnings(|_| (true, 30)).await[99], 24 * 30);
+        let began = beginnings(|peer| (true, if peer == 0 { 1 } else { 30 })).await;
+        assert_eq!(began[99] - began[98], 8 * (30 - 1 - 10));
     }
 
     #[tokio::test(start_paused = true)]

@@ -84,7 +84,7 @@ impl Survey {
                 answers.push((member, last));
             }
         }
-        answers.extend(node.ask_all(calls).await);
+        answers.extend(node.ask_all(node.repair_pace(), calls).await);
 
         let mut peers = Peers {
             answered: Vec::new(),

@@ -19,10 +19,7 @@ use super::{
     peers::Survey,
     transfer::{self, TransferResult},
 };
-use crate::{
-    node::{Node, Pace},
-    storage::ticks,
-};
+use crate::{node::Node, storage::ticks};
 
 /// How often the coverage is compared with that of others.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -105,7 +102,7 @@ impl Repairer {
     async fn copy(&mut self, transfers: &[Transfer]) -> bool {
         let replica = Arc::clone(&self.replica);
         let (mut results, mut n_bytes, mut n_failures) = (Vec::new(), 0, 0);
-        let mut pace = Pace::default();
+        let mut pace = replica.node.repair_pace();
         for transfer in transfers {
             let source = replica.node.cluster.borrow().member(transfer.from).cloned();
             let Some(source) = source else { continue };

@@ -131,7 +131,8 @@ impl Peers<'_> {
         ask: impl Fn(NodeId) -> F,
     ) -> Vec<F::Output> {
         let calls = Vec::from_iter(nodes.into_iter().map(|node| (node, ask(node))));
-        self.0.host.node.ask_all(calls).await
+        let node = &self.0.host.node;
+        node.ask_all(node.sending_pace(), calls).await
     }
 
     /// Returns the shards of `turn` that it holds, and whether it has let go of others. If so, an empty page tells the other ingesters not to wait for their next rounds.
