@@ -42,6 +42,11 @@ impl<'a> SeriesSamples<'a> {
 }
 
 fn without_stale<S: Clone>(samples: &[S], is_stale: impl Fn(&S) -> bool) -> Cow<'_, [S]> {
+    // The only marker of a pod that has ended comes last, and needs no copy.
+    let samples = match samples {
+        [others @ .., last] if is_stale(last) => others,
+        _ => samples,
+    };
     // `fold` does not stop early, which allows vectorization.
     let any_stale = samples.iter().fold(false, |any, s| any | is_stale(s));
     if any_stale {
