@@ -11,7 +11,7 @@ mod scraped;
 
 use std::{
     num::NonZeroU32,
-    path::{Path, PathBuf},
+    path::PathBuf,
     time::{Duration, Instant},
 };
 
@@ -48,9 +48,10 @@ const HOUR: Millis = Millis::from_seconds(3600);
 const MARGIN: Millis = Millis::from_seconds(600);
 /// The step of the graph of a day.
 const LONG_STEP: Millis = Millis::from_seconds(120);
-/// A query is repeated for at least this time and this many times. The median counts.
-const MIN_TIME: Duration = Duration::from_millis(500);
-const MIN_RUNS: usize = 3;
+/// The systems take this many turns with a query, so that changes in the speed of the machine affect all alike. The median counts.
+const N_TURNS: usize = 3;
+/// In each turn, the query is repeated for at least this time.
+const MIN_TURN: Duration = Duration::from_millis(150);
 
 /// Arguments of `bench pods`.
 #[derive(Clone, Debug, clap::Args)]
@@ -89,11 +90,27 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         .map_or(Ok(work.path().join("kept")), std::path::absolute)?;
     let history = History::new(args.pods.get(), args.series.get(), args.lifetime, &kept)?;
 
+    let contestants = Vec::from_iter(
+        servers
+            .iter()
+            .map(|server| Contestant::new(server, &history, &kept)),
+    );
     let mut columns = Vec::new();
-    for server in &servers {
+    for (server, contestant) in servers.iter().zip(&contestants) {
         print_line(&format!("{server} …"));
-        let costs = measure(Contestant::new(server, &history, &kept), work.path()).await;
-        columns.push(costs.with_context(|| format!("measure {server}"))?);
+        let n_bytes = (contestant.load().await).with_context(|| format!("load {server}"))?;
+        columns.push(Costs::from([("disk, MB".to_owned(), n_bytes as f64 / 1e6)]));
+    }
+    let mut receivers = Vec::new();
+    for contestant in &contestants {
+        receivers.push(contestant.start_copy(work.path()).await?);
+    }
+
+    measure(&history, &receivers, &mut columns).await?;
+    for (receiver, costs) in receivers.into_iter().zip(&mut columns) {
+        let peak = receiver.total(|usage| usage.peak_rss_bytes as f64 / f64::from(1 << 20))?;
+        costs.push(("peak memory, MiB".to_owned(), peak));
+        receiver.stop().await?;
     }
     print_line(&format!(
         "CPU ms, {} pods x {} series:\n\n{}",
@@ -104,11 +121,12 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn measure(contestant: Contestant<'_>, work: &Path) -> anyhow::Result<Costs> {
-    let history = contestant.history;
-    let mut costs = Costs::from([("disk, MB".to_owned(), contestant.load().await? as f64 / 1e6)]);
-    let receiver = contestant.start_copy(work).await?;
-
+/// Adds the CPU time of each query to the column of each receiver.
+async fn measure(
+    history: &History,
+    receivers: &[Receiver],
+    columns: &mut [Costs],
+) -> anyhow::Result<()> {
     // Each part has its name, its end, and the length of its longest graph.
     let parts = [
         ("head", history.end() - INTERVAL, None),
@@ -124,7 +142,9 @@ async fn measure(contestant: Contestant<'_>, work: &Path) -> anyhow::Result<Cost
         ),
     ];
     for (part, end, longest) in parts {
-        check(&receiver, history, end).await?;
+        for receiver in receivers {
+            check(receiver, history, end).await?;
+        }
         let ranges = [
             Some(("instant", None)),
             Some(("hour", Some((HOUR, INTERVAL)))),
@@ -137,15 +157,14 @@ async fn measure(contestant: Contestant<'_>, work: &Path) -> anyhow::Result<Cost
                     end: end.as_seconds(),
                     range,
                 };
-                let millis = cpu_millis(&receiver, &query).await?;
-                costs.push((format!("{part}, {length}: {name}"), millis));
+                let all = median_millis(receivers, &query).await?;
+                for (costs, millis) in columns.iter_mut().zip(all) {
+                    costs.push((format!("{part}, {length}: {name}"), millis));
+                }
             }
         }
     }
-    let peak = receiver.total(|usage| usage.peak_rss_bytes as f64 / f64::from(1 << 20))?;
-    costs.push(("peak memory, MiB".to_owned(), peak));
-    receiver.stop().await?;
-    Ok(costs)
+    Ok(())
 }
 
 /// Fails unless the system has each scrape of the hour before `end`.
@@ -154,23 +173,35 @@ async fn check(receiver: &Receiver, history: &History, end: Timestamp) -> anyhow
     (receiver.wait_for_value("sum(count_over_time(up[1h]))", end, n_scrapes as f64)).await
 }
 
-/// Returns the median CPU time that all processes take for `query`.
-async fn cpu_millis(receiver: &Receiver, query: &Query) -> anyhow::Result<f64> {
-    let (pids, began, mut costs) = (receiver.processes.pids()?, Instant::now(), Vec::new());
-    while costs.len() < MIN_RUNS || began.elapsed() < MIN_TIME {
-        let before = ThreadTimes::of(&pids)?;
+/// Returns the median CPU time that each of `receivers` takes for `query`. The first run, which fills its caches, does not count.
+async fn median_millis(receivers: &[Receiver], query: &Query) -> anyhow::Result<Vec<f64>> {
+    for receiver in receivers {
         let answer = receiver.client.answer(query).await?;
-        costs.push(ThreadTimes::of(&pids)?.millis_since(&before));
-        ensure!(
-            answer["warnings"].is_null(),
-            "{query}: {}",
-            answer["warnings"]
-        );
-        ensure!(
-            !answer["data"]["result"][0].is_null(),
-            "{query} has no result"
-        );
+        let (warnings, first) = (&answer["warnings"], &answer["data"]["result"][0]);
+        ensure!(warnings.is_null(), "{query}: {warnings}");
+        ensure!(!first.is_null(), "{query} has no result");
     }
-    costs.sort_by(f64::total_cmp);
-    Ok(costs[costs.len() / 2])
+
+    let mut all = vec![[0.0; N_TURNS]; receivers.len()];
+    for turn in 0..N_TURNS {
+        for (receiver, turns) in receivers.iter().zip(&mut all) {
+            turns[turn] = mean_millis(receiver, query).await?;
+        }
+    }
+    let median = |mut turns: [f64; N_TURNS]| {
+        turns.sort_by(f64::total_cmp);
+        turns[N_TURNS / 2]
+    };
+    Ok(all.into_iter().map(median).collect())
+}
+
+/// Repeats `query` for one turn. Returns the mean CPU time of all processes.
+async fn mean_millis(receiver: &Receiver, query: &Query) -> anyhow::Result<f64> {
+    let pids = receiver.processes.pids()?;
+    let (before, began, mut n_runs) = (ThreadTimes::of(&pids)?, Instant::now(), 0);
+    while began.elapsed() < MIN_TURN {
+        receiver.client.answer(query).await?;
+        n_runs += 1;
+    }
+    Ok(ThreadTimes::of(&pids)?.millis_since(&before) / f64::from(n_runs))
 }

@@ -33,7 +33,7 @@ const QUIET: Duration = Duration::from_secs(5);
 /// A server with the directory that keeps its history.
 pub(super) struct Contestant<'c> {
     server: &'c Server,
-    pub(super) history: &'c History,
+    history: &'c History,
     folder: PathBuf,
 }
 
