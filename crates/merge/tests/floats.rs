@@ -9,14 +9,16 @@ use model::{
     TimestampRules, Windows, is_stale_nan,
 };
 use proptest::{prelude::*, test_runner::TestRng};
-use store::{MemoryStore, Store as _};
+use store::{KeyRange, MemoryStore, Store as _};
 use tsdb::{Needs, Options, PinnedSelection, PushedSamples, RowValues, Tsdb};
 
 const MINUTE: i64 = 60_000;
-const INTERVAL: i64 = 10 * MINUTE;
+const INTERVAL: i64 = 4 * MINUTE;
 /// The history passes midnight, and ends after the first day is sealed.
 const START: i64 = 19 * 60 * MINUTE;
-const N_SLOTS: i64 = 54;
+const N_SLOTS: i64 = 125;
+/// Some pods have enough slots before midnight to be sealed in pages.
+const LIFETIME: i64 = 90;
 const N_PODS: u64 = 200;
 const STAMP: Stamp = Stamp {
     outcome: Outcome::Success,
@@ -67,8 +69,8 @@ impl World {
 
     /// Scrapes or pushes a pod. Every third one often has gaps, ends, odd samples and repairs.
     fn advance(&mut self, pod: u64, number: i64) {
-        let born = (pod * 7 % 80) as i64 - 40;
-        if !(born..=born + 45).contains(&number) {
+        let born = (pod * 7 % 180) as i64 - 80;
+        if !(born..=born + LIFETIME).contains(&number) {
             return;
         }
         let slot = START + number * INTERVAL + pod as i64 * 1000;
@@ -90,7 +92,7 @@ impl World {
             return;
         }
 
-        let is_end = number == born + 45 || self.below(rarity) == 0;
+        let is_end = number == born + LIFETIME || self.below(rarity) == 0;
         let delay = match (is_end, self.below(rarity)) {
             (true, _) => -[0, MINUTE, 11 * MINUTE][self.below(3) as usize],
             (false, 0) => 11 * MINUTE,
@@ -279,9 +281,12 @@ proptest! {
             (0..N_PODS).for_each(|pod| world.advance(pod, number));
             let now = START + number * INTERVAL + 4 * MINUTE;
             world.pass(now);
-            (0..2).for_each(|_| world.check(now));
+            world.check(now);
         }
-        prop_assert!(world.store.families().unwrap().iter().any(|name| name.starts_with("sealed")));
+        let volume = world.store.families().unwrap().into_iter().find(|name| name.starts_with("sealed"));
+        let mut entries = world.store.scan(&volume.unwrap(), KeyRange::prefix(&[1])).unwrap();
+        // The byte after the tag and the group is 6 for pages.
+        prop_assert!(entries.any(|entry| entry.unwrap().0[9] == 6));
         prop_assert!(world.n_floats > 3 * world.n_merged && world.n_merged > 0);
     }
 }

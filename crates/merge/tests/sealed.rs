@@ -409,8 +409,8 @@ fn delete_sealed_chunks(disk: &MemoryStore) {
             .scan(family, KeyRange::prefix(&[1]))
             .unwrap()
             .map(|entry| entry.unwrap().0);
-        // The byte after the tag and the group is 1 for the chunks of samples.
-        keys.filter(|key| key[9] == 1)
+        // The byte after the tag and the group is 1 for the chunks of samples, and 6 for their pages.
+        keys.filter(|key| [1, 6].contains(&key[9]))
             .for_each(|key| batch.delete(family, key));
     }
     disk.write(batch).unwrap();

@@ -11,7 +11,7 @@ use std::{fmt, ops::Deref, path::Path};
 pub use batch::{Batch, Change};
 pub use error::{StoreError, StoreErrorKind};
 pub use key_range::KeyRange;
-pub use memory::MemoryStore;
+pub use memory::{MemoryStore, Reads};
 
 /// A key and its value.
 pub type Entry = (Vec<u8>, Vec<u8>);

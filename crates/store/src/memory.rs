@@ -27,6 +27,23 @@ struct State {
     fails_after_drop: bool,
     /// A write has met a failing disk. As in RocksDB, all later ones fail until the store is opened again.
     is_stuck: bool,
+    reads: Reads,
+}
+
+/// What gets and scans have returned.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Reads {
+    /// The number of entries.
+    pub n_entries: usize,
+    /// The size of their values.
+    pub n_bytes: usize,
+}
+
+impl Reads {
+    fn add(&mut self, value: &[u8]) {
+        self.n_entries += 1;
+        self.n_bytes += value.len();
+    }
 }
 
 impl State {
@@ -79,6 +96,11 @@ impl MemoryStore {
     /// Makes all writes after the next dropped family fail until [`MemoryStore::crash`], as if the process had ended there.
     pub fn fail_after_drop(&self) {
         self.0.lock().fails_after_drop = true;
+    }
+
+    /// Returns what was read since the last call.
+    pub fn take_reads(&self) -> Reads {
+        std::mem::take(&mut self.0.lock().reads)
     }
 
     /// Returns true if writes fail because of an earlier I/O error.
@@ -135,18 +157,20 @@ impl Store for MemoryStore {
     }
 
     fn get(&self, family: &str, key: &[u8]) -> Result<Option<Vec<u8>>, StoreError> {
-        let state = self.0.lock();
-        Ok(state.live.get(family).and_then(|f| f.get(key)).cloned())
+        let mut state = self.0.lock();
+        let value = state.live.get(family).and_then(|f| f.get(key)).cloned();
+        Ok(value.inspect(|value| state.reads.add(value)))
     }
 
     fn scan(&self, family: &str, range: KeyRange) -> Result<Scan<'_>, StoreError> {
-        let state = self.0.lock();
+        let mut state = self.0.lock();
         let Some(family) = state.live.get(family) else {
             return Ok(Box::new(std::iter::empty()));
         };
         let entries: Vec<Entry> = entries(family, &range)
             .map(|(k, v)| (k.clone(), v.clone()))
             .collect();
+        entries.iter().for_each(|(_, value)| state.reads.add(value));
         Ok(Box::new(entries.into_iter().map(Ok)))
     }
 

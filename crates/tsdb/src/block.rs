@@ -7,12 +7,16 @@
 //! A block of one timeline among many has only a series or two of each metric. It is **striped**: its chunks are small, and the store keeps
 //! those with the same number together for all blocks of the group. A query then reads its metric of each timeline, and few others.
 //!
+//! A sealed block of a small target is cut [by metric](by_metric), and its chunks share pages with those of other targets.
+//!
 //! Only compacted blocks trade time for space, by entropy coding and columns that are relative to their neighbor
 //! (`crates/tsdb/src/block/chain.rs`). Segments and gRPC use encodings that are faster to read.
 mod builder;
+mod by_metric;
 mod chain;
 pub(crate) mod deleted;
 mod explicit_times;
+mod float_block;
 mod order;
 mod ordinal_set;
 mod rows;
@@ -31,7 +35,10 @@ use store::Borrowed;
 use self::{builder::encode_chunk, chain::Chain};
 pub(crate) use self::{
     builder::{BlockBuilder, Loose},
+    by_metric::{Detail, MetricChunks, MetricHash, PageId, Place},
+    chain::ChainBuffers,
     explicit_times::{Lender, LoadColumns, TimesReader},
+    float_block::{FloatBlock, FloatColumn},
     order::compacted_order,
     ordinal_set::OrdinalSet,
     rows::PackedRows,
@@ -64,6 +71,8 @@ const EXPLICIT_TIMES: u8 = 2;
 const STRIPED: u8 = 4;
 /// The list of the [`deleted`] columns follows the flags.
 const DELETED: u8 = 8;
+/// The head ends with a list of chunks that each have one metric.
+const BY_METRIC: u8 = 16;
 
 /// The samples of a column have the times of their rows.
 const TIMES_OWN: u8 = 0;
@@ -106,7 +115,7 @@ fn open(sealed: &[u8]) -> Result<(Compression, Reader<'_>), DecodeError> {
 pub(crate) struct BlockHead {
     /// Ascending by slot. Empty in a sealed block until [`Self::unpack`].
     pub(crate) rows: Vec<RowHeader>,
-    /// The ordinals of the columns, in the order of the columns; each `chunk_len` of them are a chunk.
+    /// The ordinals of the columns, in the order of the columns; each `chunk_len` of them are a chunk, unless the block is cut by metric.
     pub(crate) ordinals: Arc<[u32]>,
     /// The ordinals of the [`deleted`] columns, ascending.
     pub(crate) deleted: Box<[u32]>,
@@ -114,9 +123,10 @@ pub(crate) struct BlockHead {
     pub(crate) bounds: TimeRange,
     pub(crate) compression: Compression,
     pub(crate) sealed: Option<Arc<SealedHead>>,
-    /// Set if the block is striped: its head as it is stored. Caches keep these bytes, which are smaller than [`Self::rows`].
-    pub(crate) striped: Option<Arc<[u8]>>,
-    /// The number of columns in a chunk.
+    pub(crate) is_striped: bool,
+    /// Set if the block is cut by metric.
+    pub(crate) by_metric: Option<Box<MetricChunks>>,
+    /// The largest number of columns in a chunk.
     chunk_len: usize,
     inline: Option<Vec<u8>>,
     /// The rows whose values are read. Columns with explicit timestamps are read whole.
@@ -139,6 +149,15 @@ pub(crate) struct EncodedBlock {
 impl BlockHead {
     /// Decodes the head of a block.
     pub(crate) fn decode(head: &[u8]) -> Result<Self, DecodeError> {
+        let (mut head, unsealed) = Self::decode_packed(head)?;
+        if let Some(rows) = unsealed {
+            head.rows = rows.headers_in(0..rows.len());
+        }
+        Ok(head)
+    }
+
+    /// Like [`Self::decode`], but returns the rows of an unsealed block beside its head, which lacks them.
+    fn decode_packed(head: &[u8]) -> Result<(Self, Option<PackedRows>), DecodeError> {
         let (compression, mut reader) = open(head)?;
         let (flags, deleted) = deleted::read_flags(&mut reader)?;
         let rows = PackedRows::decode(&mut reader)?;
@@ -158,20 +177,24 @@ impl BlockHead {
         if u32::try_from(ordinals.iter().fold(0, |bits, ordinal| bits | ordinal)).is_err() {
             return Err(reader.error("ordinal out of bounds"));
         }
-        let ordinals = ordinals.iter().map(|ordinal| *ordinal as u32).collect();
+        let ordinals: Arc<[u32]> = ordinals.iter().map(|ordinal| *ordinal as u32).collect();
         let n_rows = rows.len();
-        let (rows, sealed) = match compression {
+        let (unsealed, sealed) = match compression {
             Compression::Sealed => {
                 let sealed = SealedHead::decode(rows, &mut reader)?;
-                (Vec::new(), Some(Arc::new(sealed)))
+                (None, Some(Arc::new(sealed)))
             }
-            _ => (rows.headers_in(0..n_rows), None),
+            _ => (Some(rows), None),
         };
         let is_striped = flags & STRIPED != 0;
         let chunk_len = match &sealed {
             Some(sealed) => sealed.chunk_len,
             None if is_striped => reader.count(CHUNK)?.max(1),
             None => CHUNK,
+        };
+        let by_metric = match flags & BY_METRIC {
+            0 => None,
+            _ => Some(MetricChunks::decode(&mut reader, ordinals.len())?.into()),
         };
         let inline = match flags & INLINE {
             0 => {
@@ -180,19 +203,21 @@ impl BlockHead {
             }
             _ => Some(reader.rest().to_vec()),
         };
-        Ok(Self {
+        let head = Self {
             window: 0..n_rows,
             lazy: false,
-            rows,
+            rows: Vec::new(),
             ordinals,
             deleted: deleted.iter().collect(),
             bounds,
             compression,
             sealed,
-            striped: is_striped.then(|| head.into()),
+            is_striped,
+            by_metric,
             chunk_len,
             inline,
-        })
+        };
+        Ok((head, unsealed))
     }
 
     /// Returns the head of a block whose columns are read from elsewhere.
@@ -206,7 +231,8 @@ impl BlockHead {
             bounds: TimeRange::ALL,
             compression: Compression::Small,
             sealed: None,
-            striped: None,
+            is_striped: false,
+            by_metric: None,
             chunk_len: CHUNK,
             inline: None,
         }
@@ -267,34 +293,6 @@ impl BlockHead {
         self.lazy = true;
     }
 
-    /// Restricts reading to the rows with times in `range` where possible. Returns the index of the first one and their times, or `None` if
-    /// the times of the block do not ascend.
-    pub(crate) fn narrow_to_times(
-        &mut self,
-        range: TimeRange,
-    ) -> Option<(usize, impl Iterator<Item = Timestamp>)> {
-        let (start, end) = (range.start(), range.end());
-        let (packed, headers): (&[i64], &[RowHeader]) = match &self.sealed {
-            Some(sealed) => {
-                let times = sealed.rows.are_in_order.then_some(&sealed.rows.times)?;
-                self.window = times.partition_point(|at| *at < start.as_millis())
-                    ..times.partition_point(|at| *at <= end.as_millis());
-                (&times[self.window.clone()], &[])
-            }
-            None => {
-                let rows = Some(&self.rows).filter(|rows| rows.is_sorted_by(|a, b| a.at < b.at))?;
-                self.window = rows.partition_point(|row| row.at < start)
-                    ..rows.partition_point(|row| row.at <= end);
-                (&[], &rows[self.window.clone()])
-            }
-        };
-        let times = packed.iter().copied().map(Timestamp::from_millis);
-        Some((
-            self.window.start,
-            times.chain(headers.iter().map(|row| row.at)),
-        ))
-    }
-
     /// Returns the slots and stamps of all rows, unless they are irregular.
     pub(crate) fn slot_runs(&self) -> Option<SlotRuns> {
         match &self.sealed {
@@ -324,29 +322,33 @@ impl BlockHead {
 
     /// Returns the number of chunks; 0 if the head contains the columns.
     pub(crate) fn n_chunks(&self) -> u16 {
-        if self.is_inline() {
-            0
-        } else {
-            self.ordinals.len().div_ceil(self.chunk_len) as u16
+        match &self.by_metric {
+            _ if self.is_inline() => 0,
+            Some(chunks) => chunks.len() as u16,
+            None => self.ordinals.len().div_ceil(self.chunk_len) as u16,
         }
     }
 
     /// Returns the numbers of the chunks that have a column of `wanted`.
     pub(crate) fn chunks_with(&self, wanted: &OrdinalSet) -> Vec<u16> {
-        let chunks = self.ordinals.chunks(self.chunk_len).zip(0..);
+        let chunks = (0..).map(|number| (number, self.chunk_ordinals(number)));
         chunks
-            .filter(|(ordinals, _)| ordinals.iter().any(|o| wanted.contains(*o)))
-            .map(|(_, number)| number)
+            .take(self.n_chunks().max(1).into())
+            .filter(|(_, ordinals)| ordinals.iter().any(|o| wanted.contains(*o)))
+            .map(|(number, _)| number)
             .collect()
     }
 
     /// Returns the ordinals of the columns in the chunk `number`.
     pub(crate) fn chunk_ordinals(&self, number: u16) -> &[u32] {
-        let mut chunks = self.ordinals.chunks(self.chunk_len);
-        chunks.nth(number.into()).unwrap_or_default()
+        let ordinals = match &self.by_metric {
+            Some(chunks) => (chunks.columns(number.into())).map(|columns| &self.ordinals[columns]),
+            None => self.ordinals.chunks(self.chunk_len).nth(number.into()),
+        };
+        ordinals.unwrap_or_default()
     }
 
-    /// Divides the ordinals into batches of whole chunks, which are small enough to be decoded at once.
+    /// Divides the ordinals into batches, mostly of whole chunks, which are small enough to be decoded at once.
     pub(crate) fn batches(&self) -> impl Iterator<Item = RoaringBitmap> {
         let n_columns = (SAMPLES_PER_BATCH / self.n_rows()).next_multiple_of(self.chunk_len);
         self.ordinals
@@ -464,12 +466,13 @@ impl BlockHead {
         let mut shared = Vec::new();
         // The index in `dst` of the last column with timestamps.
         let mut last: Option<usize> = None;
-        let mut chain = Chain::default();
+        let buffers = &mut ChainBuffers::default();
+        let mut chain = Chain::new(self.n_rows(), self.window.clone(), buffers);
         for ordinal in ordinals {
             let body = reader.bytes()?;
             if chain.push(body) {
                 if wanted.contains(*ordinal) {
-                    dst.extend(chain.last_column(self, Ordinal(*ordinal))?);
+                    dst.extend(chain.last_column(Ordinal(*ordinal), self.lazy)?);
                 }
                 continue;
             }

@@ -82,7 +82,7 @@ use crate::{
 };
 
 /// The version of the storage format that this release writes.
-pub const FORMAT: u64 = 7;
+pub const FORMAT: u64 = 8;
 /// The oldest format that is read. Later ones only add encodings and volumes, into which sealing converts old days.
 const OLDEST_FORMAT: u64 = 2;
 

@@ -16,6 +16,8 @@
 //!                     01 as in segments-<period>, of some days
 //!                     01 | group 8 | 02 | block 20 | chunk 2       -> summary of a chunk
 //!                     01 | group 8 | 03 | first ordinal 4          -> dictionary chunk
+//!                     01 | group 8 | 06 | number 4                 -> page with chunks of this group and later ones
+//!                     01 | group 8 | 07 | number 4                 -> page with their summaries
 //! postings-<volume>   as index-<day>
 //! ```
 //!

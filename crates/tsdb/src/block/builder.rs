@@ -3,8 +3,8 @@ use model::{GroupKey, Labels, RowHeader, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
 
 use super::{
-    CHUNK, Compression, EXPLICIT_TIMES, EXTRAS, EncodedBlock, INLINE, PackedRows, STRIPED,
-    SealedHead, TIMES_OWN, TIMES_SAME, chain, deleted,
+    BY_METRIC, CHUNK, Compression, EXPLICIT_TIMES, EXTRAS, EncodedBlock, INLINE, MetricChunks,
+    MetricHash, PackedRows, STRIPED, SealedHead, TIMES_OWN, TIMES_SAME, by_metric, chain, deleted,
     explicit_times::{self, Lenders},
     summary::Summarizer,
 };
@@ -18,8 +18,8 @@ use crate::{
 /// A striped block has about this many chunks, with at least this many columns. Each chunk costs a key and a checksum.
 const N_STRIPES: usize = 10;
 const MIN_STRIPE_LEN: usize = 4;
-/// A block with fewer rows is not striped, since the keys of its chunks would outweigh their samples.
-const MIN_STRIPED_ROWS: usize = if cfg!(test) { 2 } else { 64 };
+/// A block with fewer rows is neither striped nor cut by metric, since the keys or places of its chunks would outweigh their samples.
+const MIN_CUT_ROWS: usize = if cfg!(test) { 2 } else { 64 };
 
 /// Encodes columns chunk by chunk, so that a large block need not be in memory as a whole.
 #[derive(Debug)]
@@ -48,6 +48,8 @@ struct Sealing {
     summaries: Vec<(u16, Vec<u8>)>,
     /// The summaries whose timestamps later ones can borrow.
     lenders: Lenders,
+    /// If the block is cut by metric, the number of columns and the metric of each chunk, including the pending one.
+    by_metric: Option<Vec<(usize, MetricHash)>>,
 }
 
 /// A chunk or a summary of a pack, and the timestamps that it borrows.
@@ -84,7 +86,7 @@ impl BlockBuilder {
         n_columns: usize,
         n_timelines: usize,
     ) -> Self {
-        let is_striped = n_timelines > 1 && rows.len() >= MIN_STRIPED_ROWS;
+        let is_striped = n_timelines > 1 && rows.len() >= MIN_CUT_ROWS;
         let stripe_len = n_columns.div_ceil(N_STRIPES).clamp(MIN_STRIPE_LEN, CHUNK);
         Self {
             stripe_len: is_striped.then_some(stripe_len),
@@ -107,11 +109,28 @@ impl BlockBuilder {
             lifetimes: Vec::new(),
             summaries: Vec::new(),
             lenders: Lenders::default(),
+            by_metric: None,
         };
         Self {
             sealing: Some(sealing),
             ..Self::new(rows, Compression::Sealed)
         }
+    }
+
+    /// Like [`Self::sealed`], for a volume. Its columns must come by [`Self::push_series`], since the block of a small target is cut by metric.
+    pub(crate) fn of_volume(
+        group: GroupKey,
+        rows: Vec<RowHeader>,
+        n_columns: usize,
+        n_timelines: usize,
+    ) -> Self {
+        let is_small = n_timelines == 1 && n_columns <= by_metric::MAX_COLUMNS;
+        let is_cut = is_small && rows.len() >= MIN_CUT_ROWS;
+        let mut builder = Self::sealed(group, rows, n_columns, n_timelines);
+        if let Some(sealing) = &mut builder.sealing {
+            sealing.by_metric = is_cut.then(Vec::new);
+        }
+        builder
     }
 
     pub(crate) fn rows(&self) -> &[RowHeader] {
@@ -137,6 +156,25 @@ impl BlockBuilder {
             let hash = digest::of_column(labels, &self.rows, column);
             head.digest = head.digest.wrapping_add(hash);
         }
+    }
+
+    /// Appends the column of the series with `labels` to a block [of a volume](Self::of_volume).
+    pub(crate) fn push_series(&mut self, labels: &Labels, column: Column) {
+        self.add_to_digest(labels, &column);
+        let (metric, chunk_len) = (MetricHash::of(labels.metric_name()), self.chunk_len());
+        if let Some(chunks) = self.sealing.as_mut().and_then(|s| s.by_metric.as_mut()) {
+            match chunks.last_mut() {
+                Some((n_columns, last)) if *last == metric && *n_columns < chunk_len => {
+                    *n_columns += 1;
+                }
+                Some(_) => {
+                    chunks.push((1, metric));
+                    self.finish_chunk();
+                }
+                None => chunks.push((1, metric)),
+            }
+        }
+        self.push(column);
     }
 
     /// Appends a column, which must have a sample.
@@ -226,8 +264,10 @@ impl BlockBuilder {
             self.finish_chunk();
         }
         let stripe_len = self.stripe_len.filter(|_| !inline);
+        let by_metric = self.sealing.as_mut().and_then(|s| s.by_metric.take());
         let mut dst = vec![self.compression as u8];
         let flags = u8::from(inline) * INLINE
+            + u8::from(by_metric.is_some()) * BY_METRIC
             + u8::from(self.has_explicit_times) * EXPLICIT_TIMES
             + u8::from(stripe_len.is_some()) * STRIPED;
         deleted::put_flags(&mut dst, flags, &self.deleted);
@@ -245,6 +285,9 @@ impl BlockBuilder {
         }
         if let Some(stripe_len) = stripe_len {
             put_uvarint(&mut dst, stripe_len as u64);
+        }
+        if let Some(chunks) = by_metric {
+            MetricChunks::encode(&mut dst, &chunks);
         }
         if inline {
             put_columns(&mut dst, &self.pending, &self.rows, self.compression, None);

@@ -8,7 +8,7 @@ use std::ops::Range;
 use column::{DecodeBuffer, Values, relative};
 use model::Presence;
 
-use super::{BlockHead, TIMES_OWN};
+use super::TIMES_OWN;
 use crate::{
     codec::{DecodeError, Reader, floats, presence},
     row::Ordinal,
@@ -41,9 +41,19 @@ pub(super) fn encode(column: &Column, base: &Column) -> Option<Vec<u8>> {
     Some(body)
 }
 
+/// The memory of a [`Chain`], which the next one can reuse.
+#[derive(Debug, Default)]
+pub(crate) struct ChainBuffers {
+    /// The values in the window of the column that was decoded last.
+    numbers: Vec<f64>,
+    decoded: DecodeBuffer,
+}
+
 /// An ordinary column and the relative ones after it. They are decoded only up to the last one that is needed.
-#[derive(Default)]
 pub(super) struct Chain<'a> {
+    /// The number of rows in the block, and those that are read.
+    n_rows: usize,
+    window: Range<usize>,
     /// The ordinary column, until it is decoded.
     first: Option<&'a [u8]>,
     /// The relative columns that are not decoded yet.
@@ -52,12 +62,23 @@ pub(super) struct Chain<'a> {
     rows: Presence,
     /// The indexes of the samples that are read.
     part: Range<usize>,
-    /// The values in `part` of the column that was decoded last.
-    numbers: Vec<f64>,
-    buffer: DecodeBuffer,
+    buffers: &'a mut ChainBuffers,
 }
 
 impl<'a> Chain<'a> {
+    /// Begins a chunk of a block with `n_rows`, of which those in `window` are read.
+    pub(super) fn new(n_rows: usize, window: Range<usize>, buffers: &'a mut ChainBuffers) -> Self {
+        Self {
+            n_rows,
+            window,
+            first: None,
+            pending: Vec::new(),
+            rows: Presence::new(),
+            part: 0..0,
+            buffers,
+        }
+    }
+
     /// Adds the next column of a chunk, and returns true if it is relative. Otherwise it begins a new chain.
     #[inline]
     pub(super) fn push(&mut self, body: &'a [u8]) -> bool {
@@ -71,14 +92,13 @@ impl<'a> Chain<'a> {
         is_relative
     }
 
-    /// Returns the column that was added last, unless it has no sample in the rows that are read.
-    pub(super) fn last_column(
-        &mut self,
-        head: &BlockHead,
-        ordinal: Ordinal,
-    ) -> Result<Option<Column>, DecodeError> {
+    /// Returns the rows and values of the column that was added last, unless it has no sample in the rows that are read.
+    ///
+    /// # Errors
+    /// If it is damaged, or has explicit timestamps or extras.
+    pub(super) fn last(&mut self) -> Result<Option<(Presence, &[f64])>, DecodeError> {
         if let Some(body) = self.first.take() {
-            self.decode_first(head, body)?;
+            self.decode_first(body)?;
         }
         if self.rows.is_empty() {
             return Err(DecodeError {
@@ -89,6 +109,7 @@ impl<'a> Chain<'a> {
         if self.part.is_empty() {
             return Ok(None);
         }
+        let ChainBuffers { numbers, decoded } = &mut *self.buffers;
         for body in self.pending.drain(..) {
             let reader = &mut Reader::new(body);
             let factor = if reader.u8()? == SCALED {
@@ -96,35 +117,42 @@ impl<'a> Chain<'a> {
             } else {
                 1.0
             };
-            let distances = self
-                .buffer
-                .decode(reader, self.rows.len(), self.part.clone())?;
-            relative::add(&mut self.numbers, factor, distances);
+            let distances = decoded.decode(reader, self.rows.len(), self.part.clone())?;
+            relative::add(numbers, factor, distances);
         }
-        Ok(Some(Column {
-            rows: self.rows.slice(self.part.clone()),
-            values: if head.lazy {
-                Values::packed(&self.numbers)
+        Ok(Some((self.rows.slice(self.part.clone()), numbers)))
+    }
+
+    /// Like [`Self::last`], as a column whose values are packed if it `is_lazy`.
+    pub(super) fn last_column(
+        &mut self,
+        ordinal: Ordinal,
+        is_lazy: bool,
+    ) -> Result<Option<Column>, DecodeError> {
+        Ok(self.last()?.map(|(rows, numbers)| Column {
+            rows,
+            values: if is_lazy {
+                Values::packed(numbers)
             } else {
-                self.numbers.clone().into()
+                numbers.to_vec().into()
             },
             ..Column::new(ordinal)
         }))
     }
 
-    fn decode_first(&mut self, head: &BlockHead, body: &[u8]) -> Result<(), DecodeError> {
+    fn decode_first(&mut self, body: &[u8]) -> Result<(), DecodeError> {
         let reader = &mut Reader::new(body);
         if reader.u8()? != TIMES_OWN {
             return Err(reader.error("the base of a relative column has times or extras"));
         }
-        self.rows = presence::decode(reader, head.n_rows())?;
-        self.part = head.part_of(&self.rows);
-        self.numbers.clear();
+        self.rows = presence::decode(reader, self.n_rows)?;
+        let n_before = |row: usize| self.rows.count_below(row as u32);
+        self.part = n_before(self.window.start)..n_before(self.window.end);
+
+        let ChainBuffers { numbers, decoded } = &mut *self.buffers;
+        numbers.clear();
         if !self.part.is_empty() {
-            self.numbers.extend(
-                self.buffer
-                    .decode(reader, self.rows.len(), self.part.clone())?,
-            );
+            numbers.extend(decoded.decode(reader, self.rows.len(), self.part.clone())?);
         }
         Ok(())
     }

@@ -3,6 +3,7 @@ pub(super) mod blocks;
 pub(super) mod catalog;
 pub(super) mod cursor;
 pub(super) mod group;
+mod group_selection;
 pub(super) mod head;
 pub(super) mod label_queries;
 pub(super) mod pinned;

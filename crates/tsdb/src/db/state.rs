@@ -8,6 +8,7 @@ pub(super) mod damage;
 pub(super) mod families;
 pub(super) mod head;
 pub(super) mod horizon;
+pub(super) mod pages;
 pub(super) mod stored_block;
 pub(super) mod time_bounds;
 pub(super) mod tombstones;

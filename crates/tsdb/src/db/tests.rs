@@ -285,18 +285,18 @@ fn a_newer_format_is_rejected() {
     let store = MemoryStore::new();
     drop(open(&store, 0));
     let mut batch = Batch::new();
-    batch.put(META, FORMAT_KEY, "8");
+    batch.put(META, FORMAT_KEY, "9");
     store.write(batch).unwrap();
     let error = Tsdb::open(Arc::new(store), Options::default(), at(0)).unwrap_err();
     assert_eq!(
         error.to_string(),
-        "its format is 8, this release knows 7: start the release that wrote it, or name another directory"
+        "its format is 9, this release knows 8: start the release that wrote it, or name another directory"
     );
 }
 
 #[test]
 fn earlier_formats_are_read_and_closed_to_their_releases() {
-    for format in ["2", "3", "4", "5", "6"] {
+    for format in ["2", "3", "4", "5", "6", "7"] {
         let store = MemoryStore::new();
         append(&open(&store, 0), head(10), &[(series("a", "1"), 1.0)]).unwrap();
         let mut batch = Batch::new();
@@ -306,7 +306,7 @@ fn earlier_formats_are_read_and_closed_to_their_releases() {
             text(&select(&open(&store, 0), &[], TimeRange::ALL)),
             ["10: a/1=1"]
         );
-        assert_eq!(store.get(META, FORMAT_KEY).unwrap().unwrap(), b"7");
+        assert_eq!(store.get(META, FORMAT_KEY).unwrap().unwrap(), b"8");
     }
 }
 

@@ -1,16 +1,21 @@
 //! Reads segments and blocks from their column families.
-use std::{cell::Cell, sync::Arc};
+use std::{
+    cell::Cell,
+    ops::{Deref, Range},
+    sync::Arc,
+};
 
 use model::{GroupKey, Presence, TimeRange};
 use roaring::RoaringBitmap;
-use store::{Borrowed, KeyRange, StoreError};
+use store::{Borrowed, Entry, KeyRange, StoreError};
 
 use super::store_reader::StoreReader;
 use crate::{
-    block::{EncodedBlock, OrdinalSet, TimesReader, Weight},
+    block::{Detail, EncodedBlock, OrdinalSet, TimesReader, Weight},
     codec::DecodeError,
     db::state::{
         damage::{MISSING_CHUNK, unless_corrupt},
+        pages::Address,
         stored_block::{BlockId, HEAD, StoredBlock},
     },
     error::TsdbError,
@@ -18,16 +23,27 @@ use crate::{
     table::{Column, RowRange},
 };
 
-/// Gets the entries that a decoder asks for, and keeps a failure of the store, which must not count as damage.
+/// Gets the chunks that a decoder asks for, and keeps a failure of the store, which must not count as damage.
 pub(super) struct FurtherEntries<'s> {
     reader: &'s StoreReader<'s>,
-    family: &'s str,
+    block: &'s StoredBlock,
     failure: Cell<Option<StoreError>>,
 }
 
+/// Some bytes of a page, which has them.
+struct PartOfPage<'s>(Borrowed<'s>, Range<usize>);
+
+impl Deref for PartOfPage<'_> {
+    type Target = [u8];
+
+    fn deref(&self) -> &[u8] {
+        &self.0[self.1.clone()]
+    }
+}
+
 impl<'s> FurtherEntries<'s> {
-    pub(super) fn get(&self, key: &[u8]) -> Result<Borrowed<'s>, DecodeError> {
-        let entry = self.reader.get_borrowed(self.family, key);
+    pub(super) fn get(&self, number: u16, detail: Detail) -> Result<Borrowed<'s>, DecodeError> {
+        let entry = self.reader.chunk(self.block, number, detail);
         let entry = entry.map_err(|error| self.failure.set(Some(error)));
         entry.ok().flatten().ok_or(MISSING_CHUNK)
     }
@@ -87,7 +103,7 @@ impl StoreReader<'_> {
     pub(crate) fn block(&self, family: &Arc<str>, id: BlockId) -> Result<StoredBlock, TsdbError> {
         let key = id.key(HEAD).bytes();
         let head = self.get(family, &key)?.unwrap_or_default();
-        let mut block = StoredBlock::decode(family, Ok((key, head)))?;
+        let mut block = StoredBlock::with_head(family, id, &head)?;
         block.head.unpack();
         Ok(block)
     }
@@ -152,8 +168,11 @@ impl StoreReader<'_> {
         let heads =
             entries.filter(|entry| !matches!(entry, Ok((key, _)) if key.get(9) != Some(&HEAD)));
         let name = Arc::from(family);
-        Ok(heads
-            .filter_map(move |entry| self.or_skip(StoredBlock::decode(&name, entry)).transpose()))
+        let decode = move |entry: Result<Entry, StoreError>| {
+            let (key, head) = entry?;
+            StoredBlock::decode(&name, &key, &head)
+        };
+        Ok(heads.filter_map(move |entry| self.or_skip(decode(entry)).transpose()))
     }
 
     /// Returns the intact columns of `wanted` in `block`, and has the others repaired.
@@ -213,9 +232,8 @@ impl StoreReader<'_> {
         wanted: &OrdinalSet,
         columns: &mut Vec<Column>,
     ) -> Result<Vec<TsdbError>, TsdbError> {
-        let StoredBlock { family, head, .. } = block;
-        let entries = self.entries(family);
-        let load = |lender| head.encoded_columns(entries.get(&block.chunk_key(lender))?);
+        let (head, entries) = (&block.head, self.entries(block));
+        let load = |lender| head.encoded_columns(entries.get(lender, Detail::Samples)?);
         // The chunks of a block mostly borrow from the same few.
         let (mut times, mut errors) = (TimesReader::new(&load), Vec::new());
         for &number in numbers {
@@ -227,11 +245,32 @@ impl StoreReader<'_> {
         Ok(errors)
     }
 
-    pub(super) fn entries<'s>(&'s self, family: &'s str) -> FurtherEntries<'s> {
+    pub(super) fn entries<'s>(&'s self, block: &'s StoredBlock) -> FurtherEntries<'s> {
         FurtherEntries {
             reader: self,
-            family,
+            block,
             failure: Cell::new(None),
+        }
+    }
+
+    /// Returns the chunk `number` of `block`, or its summary, unless that is missing.
+    pub(super) fn chunk(
+        &self,
+        block: &StoredBlock,
+        number: u16,
+        detail: Detail,
+    ) -> Result<Option<Borrowed<'_>>, StoreError> {
+        // Maintenance, too, needs the cache for stripes and pages, which have the chunks of many blocks.
+        let (store, family) = (&self.db.store, &block.family);
+        match block.address(number, detail) {
+            None => Ok(None),
+            Some(Address::Key(key)) if block.head.is_striped => store.get_borrowed(family, &key),
+            Some(Address::Key(key)) => self.get_borrowed(family, &key),
+            Some(Address::Page(place)) => {
+                let page = store.get_borrowed(family, &place.page.key())?;
+                let page = page.filter(|page| place.bytes.end <= page.len());
+                Ok(page.map(|page| Box::new(PartOfPage(page, place.bytes)) as _))
+            }
         }
     }
 
@@ -241,13 +280,8 @@ impl StoreReader<'_> {
         number: u16,
         decode: impl FnOnce(&[u8]) -> Result<T, DecodeError>,
     ) -> Result<T, TsdbError> {
-        let (StoredBlock { family, id, head }, key) = (block, block.chunk_key(number));
-        // Maintenance, too, needs the cache for stripes: the store reads those of a dozen blocks at once.
-        let chunk = match head.striped {
-            Some(_) => self.db.store.get_borrowed(family, &key)?,
-            None => self.get_borrowed(family, &key)?,
-        };
-        let chunk = chunk.ok_or(MISSING_CHUNK);
+        let StoredBlock { family, id, .. } = block;
+        let chunk = (self.chunk(block, number, Detail::Samples)?).ok_or(MISSING_CHUNK);
         chunk.and_then(|chunk| decode(&chunk)).map_err(|source| {
             TsdbError::corrupt(
                 family,
@@ -257,7 +291,7 @@ impl StoreReader<'_> {
         })
     }
 
-    /// Returns a block as it is stored. A chunk that the store cannot read is empty.
+    /// Returns an unsealed block as it is stored. A chunk that the store cannot read is empty.
     pub(crate) fn copy(&self, block: &StoredBlock) -> Result<EncodedBlock, TsdbError> {
         let StoredBlock { family, id, head } = block;
         let read = |key: Vec<u8>| {
@@ -269,7 +303,7 @@ impl StoreReader<'_> {
             head: read(id.key(HEAD).bytes())?,
             chunks: chunks.collect::<Result<_, _>>()?,
             summaries: Vec::new(),
-            is_striped: head.striped.is_some(),
+            is_striped: head.is_striped,
         })
     }
 }

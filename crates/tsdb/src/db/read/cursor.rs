@@ -20,7 +20,7 @@ use crate::{
     db::{
         MAX_SLOT_DISTANCE,
         state::{
-            families::{head_cache::ListedBlock, slots_around},
+            families::{head_cache::Listed, slots_around},
             stored_block::{BlockSet, StoredBlock},
             volumes::{OpenVolume, Shelf},
         },
@@ -98,33 +98,42 @@ impl<'r> Cursor<'r> {
 
     /// Iterates over the families of segments that may have rows of the group, and then over those of blocks.
     fn unsealed_families(self) -> impl Iterator<Item = Arc<str>> {
+        let families = &self.reader.db.families.unsealed;
+        self.unsealed_kinds()
+            .flat_map(move |kind| families.of_slots(kind, self.slots()))
+    }
+
+    /// Iterates over the kinds of these families.
+    fn unsealed_kinds(self) -> impl Iterator<Item = FamilyKind> {
         let (db, times) = (self.reader.db, self.times());
-        let families = &db.families.unsealed;
         // Most rules read a range that is newer than all blocks, and than most segments.
         let may_have_rows = move |kind: &FamilyKind| {
             (*kind == FamilyKind::Segments || db.times.has_inactive_data(times))
                 && (self.reader.purpose == ReadPurpose::Maintenance
-                    || families.may_reach(*kind, self.group, times.start()))
+                    || (db.families.unsealed).may_reach(*kind, self.group, times.start()))
         };
-        let kinds = [FamilyKind::Segments, FamilyKind::Blocks].into_iter();
-        (kinds.filter(may_have_rows)).flat_map(move |kind| families.of_slots(kind, self.slots()))
+        [FamilyKind::Segments, FamilyKind::Blocks]
+            .into_iter()
+            .filter(may_have_rows)
     }
 
     /// Calls `visit` with each segment and block that a query with this `view` needs, also the sealed ones, without reading them.
     pub(crate) fn for_each_listed(
         self,
         view: &ReadView,
-        mut visit: impl FnMut(&ListedBlock),
+        mut visit: impl FnMut(Listed),
     ) -> Result<(), TsdbError> {
-        for family in self.unsealed_families() {
-            let all = self.list(&family)?;
-            let known = self
-                .needed(&all)
-                .filter(|block| view.dictionaries.contains_block(block.id));
-            known.for_each(&mut visit);
+        let (db, slots) = (self.reader.db, self.slots());
+        for kind in self.unsealed_kinds() {
+            let families = db.families.unsealed.list_since(&view.unsealed);
+            for family in families.of_slots(kind, slots) {
+                let all = self.list(family)?;
+                let known = |block: &Listed| view.dictionaries.contains_block(block.id);
+                self.needed(&all).filter(known).for_each(&mut visit);
+            }
         }
-        for volume in view.shelf.with_slots_in(self.slots()) {
-            if volume.may_have(&*self.reader.db.store, self.group) {
+        for volume in view.shelf.with_slots_in(slots) {
+            if volume.may_have(&*db.store, self.group) {
                 self.needed(&self.list(&volume.family)?)
                     .for_each(&mut visit);
             }

@@ -116,7 +116,7 @@ impl<'r> GroupRead<'r> {
                 size = 0;
             }
             for (id, ordinal, n_days) in places {
-                part.entry(id).or_default().insert(ordinal);
+                part.of_mut(id).insert(ordinal);
                 size += n_days;
             }
         }

@@ -9,7 +9,7 @@ use roaring::RoaringBitmap;
 
 use super::select::{GroupSelection, ReadView};
 use crate::{
-    db::state::head::Head,
+    db::state::{families::slots_around, head::Head},
     dictionary::Dictionary,
     group::{Group, HeadRow},
     keys::FamilyKind,
@@ -43,6 +43,33 @@ fn times_of(row: &HeadRow) -> TimeRange {
     row.values
         .time_bounds()
         .map_or(own, |explicit| explicit.union(own))
+}
+
+impl Group {
+    /// Returns the rows of the head, unless all of them are too new to have a sample in `range`.
+    pub(super) fn rows_unless_after(&self, range: TimeRange) -> &[HeadRow] {
+        match self.rows.first() {
+            Some(first) if first.header.slot <= slots_around(range).end() => &self.rows,
+            _ => &[],
+        }
+    }
+
+    /// Returns false if the head has no row or sample in `range`.
+    pub(super) fn may_reach(&self, range: TimeRange) -> bool {
+        let mut rows = self.rows_unless_after(range).iter().rev();
+        rows.any(|row| times_of(row).overlaps(range))
+    }
+
+    /// Returns the headers of those rows that a query for `range` with this `view` reads.
+    pub(super) fn visible_headers(&self, range: TimeRange, view: &ReadView) -> Vec<RowHeader> {
+        let rows = self.rows_unless_after(range);
+        let mut headers = Vec::with_capacity(rows.len());
+        let visible = rows
+            .iter()
+            .filter(|row| view.dictionary_of(self, row).is_some());
+        headers.extend(visible.map(|row| row.header));
+        headers
+    }
 }
 
 impl Head {
@@ -96,10 +123,10 @@ impl Head {
                     table.add_columns(&rows, index..end, ordinals.iter().filter(is_present));
                     is_found = true;
                     let elsewhere = selection.iter().filter(|(id, _)| **id != dictionary.id);
-                    others.extend(elsewhere.map(|(id, ordinals)| (*id, ordinals.clone())));
+                    elsewhere.for_each(|(id, ordinals)| others.of_mut(*id).clone_from(ordinals));
                     if !absent.is_empty() {
                         table.add_columns(&rows, first..end, absent.iter());
-                        others.insert(dictionary.id, absent);
+                        *others.of_mut(dictionary.id) = absent;
                     }
                 } else {
                     table.add_columns(&rows, first..end, ordinals.iter());
@@ -137,16 +164,8 @@ impl Head {
         }
     }
 
-    /// Returns false if the head of `group` has no row or sample in `range`.
+    /// Returns false if the head of the pushed `group` has no sample in `range`.
     pub(super) fn may_reach(&self, group: GroupKey, range: TimeRange) -> bool {
-        if let Some(scraped) = self.group(group) {
-            return scraped
-                .lock()
-                .rows
-                .iter()
-                .rev()
-                .any(|row| times_of(row).overlaps(range));
-        }
         self.pushed_group(group).is_some_and(|pushed| {
             pushed
                 .lock()
@@ -155,18 +174,6 @@ impl Head {
                 .filter_map(|page| page.head.oldest())
                 .any(|oldest| oldest <= range.end())
         })
-    }
-
-    /// Returns the headers of those rows of a scraped group that a query with this `view` reads.
-    pub(super) fn visible_headers(&self, group: GroupKey, view: &ReadView) -> Vec<RowHeader> {
-        let Some(group) = self.group(group) else {
-            return Vec::new();
-        };
-        let (group, mut headers) = (group.lock(), Vec::new());
-        headers.reserve_exact(group.rows.len());
-        let rows = (group.rows.iter()).filter(|row| view.dictionary_of(&group, row).is_some());
-        headers.extend(rows.map(|row| row.header));
-        headers
     }
 
     /// Returns the headers of the rows of `group`, among them those in `slots`.

@@ -5,12 +5,18 @@ mod open_group;
 mod sliding;
 mod stored_digest;
 
-use std::{borrow::Cow, collections::BTreeSet, ops::Index, sync::OnceLock};
+use std::{
+    borrow::Cow,
+    collections::BTreeSet,
+    ops::Index,
+    sync::{Arc, OnceLock},
+};
 
 use model::{
     GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash, Millis,
     SummaryOptions, TimeRange, Windows,
 };
+use parking_lot::Mutex;
 use roaring::RoaringBitmap;
 use smallvec::SmallVec;
 
@@ -22,7 +28,10 @@ use super::{
     small_queries::MAX_RANGE,
     store_reader::{ReadPurpose, StoreReader},
 };
-use crate::{db::Tsdb, error::TsdbError, pushed::digest, row::DictionaryId, thin::is_exact};
+use crate::{
+    db::Tsdb, dictionary::Dictionary, error::TsdbError, group::Group, pushed::digest,
+    row::DictionaryId, thin::is_exact,
+};
 
 /// The samples of a longer range are read again after their digest, since those of all groups may not fit into memory.
 const MAX_KEPT_RANGE: Millis = Millis::from_seconds(6 * 3600);
@@ -65,8 +74,10 @@ impl Index<&GroupKey> for PinnedGroups {
 struct PinnedGroup {
     series: GroupSelection,
     n_series: u64,
+    /// A scraped group that was in memory. One that is created later has only dictionaries which the selection does not know.
+    head: Option<Arc<Mutex<Group>>>,
     /// The samples of a pushed group, which were read for its summary.
-    slice: OnceLock<GroupSlice>,
+    slice: OnceLock<Box<GroupSlice>>,
 }
 
 impl Selection {
@@ -83,15 +94,18 @@ impl Selection {
         if let Some(error) = self.errors.pop() {
             return Err(error);
         }
+        let in_memory = self.db.head.groups.read();
         let pin = |(key, series): (GroupKey, GroupSelection)| {
             let group = PinnedGroup {
                 n_series: series.values().map(RoaringBitmap::len).sum(),
                 series,
+                head: in_memory.get(&key).cloned(),
                 slice: OnceLock::new(),
             };
             (key, group)
         };
         let (keys, values) = self.groups.map(pin).unzip();
+        drop(in_memory);
         Ok(PinnedSelection {
             db: self.db,
             selector: self.selector,
@@ -136,9 +150,7 @@ impl PinnedSelection {
         };
         // Indexes also list series that begin after the range or end before it. Their instances would keep other groups from being aggregated.
         if options.with_instances
-            && !self.intact(key, |reader| {
-                self.may_have_samples(key, &group.series, reader)
-            })?
+            && !self.intact(key, |reader| self.may_have_samples(key, group, reader))?
         {
             return Ok(None);
         }
@@ -150,13 +162,11 @@ impl PinnedSelection {
         } else if let Some(digest) = running.flatten() {
             (digest != 0).then_some(GroupContent::RunningDigest(digest))
         } else if !key.is_pushed() {
-            let runs = self.intact(key, |reader| self.row_runs(key, reader))?;
+            let runs = self.intact(key, |reader| self.row_runs(key, group, reader))?;
             // An ingester that has got the group just after the range would keep the earlier one from standing for it.
             let reaches = options.with_instances
                 || runs.iter().any(|run| run.is_in_range)
-                || self.intact(key, |reader| {
-                    self.may_have_samples(key, &group.series, reader)
-                })?;
+                || self.intact(key, |reader| self.may_have_samples(key, group, reader))?;
             (reaches && !runs.is_empty()).then_some(GroupContent::Rows(runs))
         } else if options.with_running_digests
             && let Some(digest) =
@@ -169,7 +179,7 @@ impl PinnedSelection {
         } else {
             let slice = self
                 .read(key)?
-                .map(|slice| group.slice.get_or_init(|| slice.into_owned()));
+                .map(|slice| group.slice.get_or_init(|| Box::new(slice.into_owned())));
             slice.map(|slice| GroupContent::Digest(digest::of_slice(slice)))
         };
         let Some(content) = content else {
@@ -177,7 +187,7 @@ impl PinnedSelection {
         };
         let instances = options
             .with_instances
-            .then(|| self.intact(key, |reader| self.instances(key, &group.series, reader)));
+            .then(|| self.intact(key, |reader| self.instances(key, group, reader)));
         let mut label_sets = Vec::new();
         if options.with_label_sets {
             let labels = self.intact(key, |reader| {
@@ -316,15 +326,30 @@ impl PinnedSelection {
         self.db.head.pushed_group(key)?.lock().digest.of(self.range)
     }
 
-    /// Returns the instances of `series`, ascending.
+    /// Calls `visit` with each dictionary of `group` that is in memory.
+    fn for_each_dictionary(
+        &self,
+        key: GroupKey,
+        group: &PinnedGroup,
+        visit: impl FnMut(&Dictionary),
+    ) {
+        match &group.head {
+            Some(head) => head.lock().dictionaries.iter().for_each(visit),
+            None if key.is_pushed() => self.db.head.for_each_dictionary(key, visit),
+            None => {}
+        }
+    }
+
+    /// Returns the instances of the selected series, ascending.
     fn instances(
         &self,
         key: GroupKey,
-        series: &GroupSelection,
+        group: &PinnedGroup,
         reader: &StoreReader<'_>,
     ) -> Result<Vec<InstanceHash>, TsdbError> {
         let (mut instances, mut in_memory) = (Vec::new(), SmallVec::<[DictionaryId; 4]>::new());
-        self.db.head.for_each_dictionary(key, |dictionary| {
+        let series = &group.series;
+        self.for_each_dictionary(key, group, |dictionary| {
             if let Some(ordinals) = series.get(&dictionary.id) {
                 dictionary.instances(ordinals.iter(), &mut instances);
                 in_memory.push(dictionary.id);

@@ -4,6 +4,7 @@ use std::{collections::BTreeMap, vec};
 use model::{Changes, DataVersion, GroupKey, GroupSlice, Matcher, TimeRange, Timestamp, Windows};
 use roaring::RoaringBitmap;
 
+pub(crate) use super::group_selection::GroupSelection;
 use super::store_reader::ReadPurpose;
 use crate::{
     db::{
@@ -13,6 +14,7 @@ use crate::{
                 Removals,
                 day_lookups::{Periods, periods_in, text_of},
                 slots_around,
+                unsealed::FamilyList,
             },
             head::dictionary_ids::KnownDictionaries,
             tombstones::TombstoneSet,
@@ -23,13 +25,10 @@ use crate::{
     error::{ErrorKind, TsdbError},
     group::{Group, HeadRow},
     index::{ActiveIndex, SeriesRef, matching},
-    row::{DictionaryId, PackedRow},
+    row::PackedRow,
     table::RowRange,
     volume::IndexId,
 };
-
-/// The selected series of one group, as ordinals by dictionary.
-pub(crate) type GroupSelection = BTreeMap<DictionaryId, RoaringBitmap>;
 
 /// The groups selected by [`Tsdb::select`]. They are read during the iteration.
 #[derive(Debug)]
@@ -48,6 +47,8 @@ pub struct Selection {
 pub(crate) struct ReadView {
     pub(crate) removals: Removals,
     pub(crate) shelf: Shelf,
+    /// Readers take these unless they have changed since.
+    pub(crate) unsealed: FamilyList,
     pub(crate) tombstones: TombstoneSet,
     pub(crate) dictionaries: KnownDictionaries,
     index_version: u64,
@@ -152,6 +153,7 @@ impl Tsdb {
             },
             tombstones: self.tombstones.current(),
             shelf: self.families.volumes.shelf(),
+            unsealed: self.families.unsealed.list(),
             dictionaries: self.head.dictionary_ids.lock().known(),
             index_version,
         };
@@ -209,7 +211,7 @@ impl Tsdb {
         runs.sort_by_cached_key(|run| run[0].group);
         for run in runs {
             let selection = groups.entry(run[0].group).or_default();
-            let ordinals = selection.entry(run[0].dictionary).or_default();
+            let ordinals = selection.of_mut(run[0].dictionary);
             let new = run.iter().map(|series| series.ordinal.0);
             if ordinals.append(new.clone()).is_err() {
                 *ordinals |= RoaringBitmap::from_iter(new);
@@ -239,11 +241,7 @@ impl Tsdb {
             match self.families.series_in(index, periods, matchers) {
                 Ok(series) => {
                     for ((group, dictionary), ordinals) in &*series {
-                        *groups
-                            .entry(*group)
-                            .or_default()
-                            .entry(*dictionary)
-                            .or_default() |= ordinals;
+                        *groups.entry(*group).or_default().of_mut(*dictionary) |= ordinals;
                     }
                 }
                 Err(error) if error.kind() == ErrorKind::Corrupt => {

@@ -61,7 +61,7 @@ impl StoreReader<'_> {
         }
         let mut selection = GroupSelection::new();
         for table in &tables {
-            let ordinals = selection.entry(table.dictionary).or_default();
+            let ordinals = selection.of_mut(table.dictionary);
             for run in (table.columns).chunk_by(|a, b| a.ordinal.0 + 1 == b.ordinal.0) {
                 ordinals.insert_range(run[0].ordinal.0..=run[run.len() - 1].ordinal.0);
             }

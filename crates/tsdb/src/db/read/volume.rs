@@ -5,7 +5,7 @@ use roaring::RoaringBitmap;
 use super::{select::GroupSelection, store_reader::StoreReader};
 use crate::{
     block::{
-        OrdinalSet, PackedRows,
+        Detail, OrdinalSet, PackedRows,
         summary::{self, HourlySummary},
     },
     db::state::{
@@ -130,16 +130,15 @@ impl StoreReader<'_> {
         statistic: Statistic,
     ) -> Result<Vec<HourlySummary>, TsdbError> {
         let StoredBlock { family, id, head } = block;
-        let (Some(sealed), Some(stored)) = (
-            &head.sealed,
-            self.get_borrowed(family, &id.summary_key(number))?,
-        ) else {
+        let (Some(sealed), Some(stored)) =
+            (&head.sealed, self.chunk(block, number, Detail::Summary)?)
+        else {
             return Ok(Vec::new());
         };
         let what = || format!("summary {number} of {}", id.description());
-        let entries = self.entries(family);
+        let entries = self.entries(block);
         let load = |lender| {
-            let entry = entries.get(&id.summary_key(lender))?;
+            let entry = entries.get(lender, Detail::Summary)?;
             summary::encoded_columns(entry, &sealed.rows, head.chunk_ordinals(lender).len())
         };
         let ordinals = head.chunk_ordinals(number);

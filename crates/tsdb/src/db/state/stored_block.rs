@@ -3,11 +3,11 @@ use std::sync::Arc;
 
 use model::{GroupKey, Timestamp};
 use roaring::RoaringBitmap;
-use store::{Batch, Entry, StoreError};
+use store::{Batch, Entry};
 
 use super::damage::TRUNCATED;
 use crate::{
-    block::{BlockBuilder, BlockHead, EncodedBlock},
+    block::{BlockBuilder, BlockHead, Detail, EncodedBlock},
     codec::{open, seal},
     error::TsdbError,
     keys::{DATA, Key, KeyParts},
@@ -24,6 +24,9 @@ pub(crate) const LABELS: u8 = 3;
 const DIGEST: u8 = 4;
 /// The part with the chunks of striped blocks.
 const STRIPE: u8 = 5;
+/// The parts with the [pages](super::pages) of chunks and of summaries that begin with a group. They follow its own entries.
+pub(crate) const PAGE: u8 = 6;
+pub(crate) const SUMMARY_PAGE: u8 = 7;
 const DIGEST_VERSION: u8 = 1;
 
 /// The identity of a block within its family.
@@ -84,6 +87,22 @@ impl BlockId {
         self.key(SUMMARY).u16(number).bytes()
     }
 
+    /// Returns the key that the chunk `number` of a sealed block, or its summary, has outside of a page.
+    pub(crate) fn own_key(self, number: u16, detail: Detail) -> Vec<u8> {
+        match detail {
+            Detail::Samples => self.chunk_key(number, false),
+            Detail::Summary => self.summary_key(number),
+        }
+    }
+
+    /// Returns the arguments of [`Self::own_key`] that give `key`, or `None` for any other entry.
+    pub(crate) fn of_chunk(key: &[u8]) -> Option<(Self, u16, Detail)> {
+        let (id, number) = (Self::from_key(key)?, u16::from_be_bytes(*key.last_chunk()?));
+        let mut details = Detail::ALL.into_iter();
+        let detail = details.find(|detail| id.own_key(number, *detail) == key)?;
+        Some((id, number, detail))
+    }
+
     /// Returns the key of the digest of a received block. Whatever changes the samples of the block must delete it.
     pub(crate) fn digest_key(self) -> Vec<u8> {
         self.key(DIGEST).bytes()
@@ -126,7 +145,7 @@ impl BlockId {
         columns: Vec<Column>,
     ) -> Entry {
         if let Some(number) = chunk {
-            let key = self.chunk_key(number, head.striped.is_some());
+            let key = self.chunk_key(number, head.is_striped);
             return (key, head.encode_chunk(&columns));
         }
         let mut builder = BlockBuilder::new(head.rows.clone(), head.compression);
@@ -141,7 +160,7 @@ impl BlockId {
     pub(crate) fn delete(self, family: &str, head: &BlockHead, batch: &mut Batch) {
         batch.delete(family, self.key(HEAD).bytes());
         for number in 0..head.n_chunks() {
-            batch.delete(family, self.chunk_key(number, head.striped.is_some()));
+            batch.delete(family, self.chunk_key(number, head.is_striped));
             if head.sealed.is_some() {
                 batch.delete(family, self.summary_key(number));
             }
@@ -175,14 +194,10 @@ pub(crate) struct StoredBlock {
 
 impl StoredBlock {
     /// Decodes the entry of a head.
-    pub(crate) fn decode(
-        family: &Arc<str>,
-        entry: Result<Entry, StoreError>,
-    ) -> Result<Self, TsdbError> {
-        let (key, value) = entry?;
-        let id = BlockId::from_key(&key)
+    pub(crate) fn decode(family: &Arc<str>, key: &[u8], head: &[u8]) -> Result<Self, TsdbError> {
+        let id = BlockId::from_key(key)
             .ok_or_else(|| TsdbError::corrupt(family, "a block's key", TRUNCATED))?;
-        Self::with_head(family, id, &value)
+        Self::with_head(family, id, head)
     }
 
     /// Decodes the stored `head` of the block `id`.
@@ -200,8 +215,9 @@ impl StoredBlock {
         })
     }
 
+    /// Returns the key of a chunk of an unsealed block.
     pub(crate) fn chunk_key(&self, number: u16) -> Vec<u8> {
-        self.id.chunk_key(number, self.head.striped.is_some())
+        self.id.chunk_key(number, self.head.is_striped)
     }
 
     pub(crate) fn ordinals(&self) -> RoaringBitmap {

@@ -5,7 +5,7 @@ use model::{Sample, SummaryOptions};
 use store::{Batch, KeyRange, Store};
 
 use super::*;
-use crate::{PushedSamples, volume::Volume};
+use crate::{PushedSamples, db::state::stored_block::PAGE, volume::Volume};
 
 pub(super) mod graft;
 mod inventory;
@@ -224,7 +224,7 @@ fn a_damaged_volume_is_reported_kept_and_repaired_by_a_transfer() {
         db.compact(at(DAY + 3 * HOUR)).unwrap();
         db
     });
-    damage(&stores[0], &only_volume(&db).family(), 1);
+    damage(&stores[0], &only_volume(&db).family(), PAGE);
     assert!(
         db.select(&[], TimeRange::ALL)
             .unwrap()

@@ -2,6 +2,7 @@
 //!
 //! The chunks of a group are written as they arrive. Readers find chunks only through heads, so the group becomes visible at its end, when
 //! one batch adds its heads, its labels and its series in the index. Chunks that an interrupted transfer has left are replaced by the next one.
+//! A group that arrives in one part is held back as a whole, so that it can share pages with the others of its batch.
 use std::{
     collections::{BTreeMap, BTreeSet},
     ops::Range,
@@ -25,6 +26,7 @@ use crate::{
             archiving::hours_of,
             commit::Change,
             damage::unless_corrupt,
+            pages::Pager,
             stored_block::BlockId,
             volumes::{OpenVolume, groups_entry},
         },
@@ -51,8 +53,10 @@ struct Incoming {
     inspector: Inspector,
     /// `None` if the group was refused.
     claim: Option<Claim>,
-    /// The entries of the heads and the labels.
+    /// The entries of the heads and the labels, or all of them.
     held_back: Vec<Entry>,
+    /// Whether the group has only one part.
+    is_whole: bool,
     heads: Vec<(BlockId, BlockHead)>,
     /// By ordinal.
     labels: Vec<Labels>,
@@ -97,7 +101,7 @@ impl Drop for Claim {
 }
 
 impl Incoming {
-    /// Puts the samples among `entries` into `batch`, and holds the rest back.
+    /// Puts the samples among `entries` into `batch`, unless the group is whole, and holds the rest back.
     fn add(&mut self, entries: Vec<Entry>, batch: &mut Batch) -> Result<(), DecodeError> {
         let Some(Claim { volume, .. }) = self.claim else {
             return Ok(());
@@ -108,6 +112,7 @@ impl Incoming {
             match self.inspector.inspect(&entry)? {
                 Content::Head(id, head) => self.heads.push((id, head)),
                 Content::Labels(labels) => self.labels.extend(labels),
+                Content::Samples if self.is_whole => {}
                 Content::Samples => {
                     batch.put(&family, entry.0, entry.1);
                     continue;
@@ -181,6 +186,7 @@ impl Grafter {
                     inspector: Inspector::new(group, days.clone()),
                     claim: volume.map_or(Ok(None), |volume| Claim::take(&db, volume, group))?,
                     held_back: Vec::new(),
+                    is_whole: part.is_last,
                     heads: Vec::new(),
                     labels: Vec::new(),
                 },
@@ -223,12 +229,12 @@ fn publish(
     // Readers that have begun keep the old list, and so ignore the new blocks, whose series they have not selected.
     let (mut listed, mut series) = (listed.to_vec(), PresentSeries::default());
     let (mut labels_by_group, mut slots) = (BTreeMap::new(), Vec::new());
+    let (mut pager, mut entries) = (Pager::default(), Vec::new());
     for incoming in &mut groups {
         let group = incoming.inspector.group;
         listed.push(group);
-        for (key, value) in incoming.held_back.drain(..) {
-            batch.put(&family, key, value);
-        }
+        // The head of a block whose chunks are written already gets no places.
+        pager.add(std::mem::take(&mut incoming.held_back), &mut entries);
         for (id, head) in incoming.heads.drain(..) {
             add_block(&mut series, id, &head);
             slots.push((group, head.slots()));
@@ -239,6 +245,11 @@ fn publish(
             .add_to_catalog(incoming.labels.iter().flat_map(Labels::iter));
         labels_by_group.insert(group, &incoming.labels);
     }
+    pager.finish(&mut entries);
+    for (key, value) in entries {
+        batch.put(&family, key, value);
+    }
+
     let _turn = db.turns.for_group(series.largest());
     let mut labels = |group, _, ordinals: &RoaringBitmap| {
         let with_labels = |ordinal| (ordinal, labels_by_group[&group][ordinal as usize].clone());

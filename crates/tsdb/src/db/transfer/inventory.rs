@@ -250,8 +250,7 @@ impl Digester<'_> {
                 Part::Head if self.group.is_pushed() => {
                     for table in cursor.read_whole(Part::Head)? {
                         let ordinals = table.columns.iter().map(|column| column.ordinal.0);
-                        let selection =
-                            GroupSelection::from([(table.dictionary, ordinals.collect())]);
+                        let selection = GroupSelection::of(table.dictionary, ordinals.collect());
                         self.add_samples(
                             table,
                             &self.reader.series_labels(self.group, &selection, all)?,
@@ -297,7 +296,7 @@ impl Digester<'_> {
         if self.trust == Trust::Heads {
             return Ok(());
         }
-        *self.unchecked.entry(block.id.dictionary).or_default() |= block.ordinals();
+        *self.unchecked.of_mut(block.id.dictionary) |= block.ordinals();
         // Only the checksums are verified.
         block.head.narrow_to(0..0);
         if !self.reader.has_intact_columns(&block)? {
@@ -307,7 +306,7 @@ impl Digester<'_> {
     }
 
     fn decode_block(&mut self, block: &StoredBlock) -> Result<(), TsdbError> {
-        let selection = GroupSelection::from([(block.id.dictionary, block.ordinals())]);
+        let selection = GroupSelection::of(block.id.dictionary, block.ordinals());
         let labels = self
             .reader
             .series_labels(self.group, &selection, block.head.bounds)?;

@@ -104,7 +104,7 @@ impl Tsdb {
     fn is_intact(&self, block: &StoredBlock) -> Result<bool, TsdbError> {
         let reader = self.reader(ReadPurpose::Maintenance);
         let StoredBlock { id, head, .. } = block;
-        let selection = GroupSelection::from([(id.dictionary, block.ordinals())]);
+        let selection = GroupSelection::of(id.dictionary, block.ordinals());
         Ok(reader.has_intact_columns(block)?
             && reader.has_intact_labels(id.group, &selection, head.bounds)?)
     }

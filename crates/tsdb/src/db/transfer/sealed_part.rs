@@ -1,18 +1,19 @@
-//! A group of a volume on its way to another database: its entries as they are stored, in parts of a bounded size.
+//! A group of a volume on its way to another database: its own entries, in parts of a bounded size.
 use std::ops::Range;
 
 use model::{GroupKey, Labels};
-use store::{Entry, KeyRange};
+use store::Entry;
 
 use crate::{
-    block::BlockHead,
+    block::{BlockHead, MetricChunks},
     codec::{DecodeError, open_any},
     db::{
         Tsdb,
         read::volume::labels_key,
         state::{
-            damage::TRUNCATED,
-            stored_block::{BlockId, CHUNK, HEAD, LABELS},
+            damage::{TRUNCATED, unless_corrupt},
+            pages::OwnEntries,
+            stored_block::{BlockId, CHUNK, HEAD, LABELS, PAGE, SUMMARY_PAGE},
             volumes::Shelf,
         },
     },
@@ -89,6 +90,11 @@ impl Inspector {
                     head.sealed.is_some() && slots.union(head.slots()) == slots,
                     "a block of another volume",
                 )?;
+                let is_in_pages = head
+                    .by_metric
+                    .as_deref()
+                    .is_some_and(MetricChunks::are_in_pages);
+                require(!is_in_pages, "a block in the pages of another volume")?;
                 let ends = head.ordinals.iter().map(|ordinal| u64::from(*ordinal) + 1);
                 self.n_ordinals = ends.fold(self.n_ordinals, u64::max);
                 self.n_lacking_chunks += i64::from(head.n_chunks());
@@ -107,6 +113,7 @@ impl Inspector {
                 self.n_labels += labels.len() as u32;
                 Ok(Content::Labels(labels))
             }
+            [PAGE | SUMMARY_PAGE, ..] => Err(invalid("a page of another volume")),
             rest => {
                 open_any(value)?;
                 self.n_lacking_chunks -= i64::from(rest.first() == Some(&CHUNK));
@@ -129,8 +136,9 @@ impl Inspector {
 pub(super) struct PartReader {
     volume: Volume,
     group: GroupKey,
-    /// The keys that are not read yet.
-    rest: KeyRange,
+    entries: OwnEntries,
+    /// The first key that is not read yet.
+    next: Vec<u8>,
     /// Keeps the volume if another one replaces it meanwhile.
     _shelf: Shelf,
 }
@@ -142,20 +150,21 @@ impl PartReader {
         volume: Volume,
         group: GroupKey,
     ) -> Result<Option<Self>, TsdbError> {
-        let (shelf, keys) = (
-            db.families.volumes.shelf(),
-            KeyRange::prefix(&prefix(group)),
-        );
-        let mut entries = db.store.scan_once(&volume.family(), keys.clone())?;
+        let shelf = db.families.volumes.shelf();
+        let Ok(entries) = unless_corrupt(OwnEntries::open(&*db.store, volume.family(), group))?
+        else {
+            return Ok(None);
+        };
         let mut inspector = Inspector::new(group, volume.days());
-        let is_intact = entries
+        let is_intact = (entries.from(&*db.store, &[])?)
             .all(|entry| entry.is_ok_and(|entry| inspector.inspect(&entry).is_ok()))
             && inspector.finish().is_ok();
         let is_current = shelf.of_day(volume.first_day) == Some(volume);
         Ok((is_intact && is_current).then_some(Self {
             volume,
             group,
-            rest: keys,
+            entries,
+            next: Vec::new(),
             _shelf: shelf,
         }))
     }
@@ -168,13 +177,10 @@ impl PartReader {
             is_last: true,
         };
         let mut n_bytes = 0;
-        for entry in db
-            .store
-            .scan_once(&self.volume.family(), self.rest.clone())?
-        {
+        for entry in self.entries.from(&*db.store, &self.next)? {
             let (mut key, value) = entry?;
             if n_bytes >= PART_BYTES {
-                (self.rest.from, part.is_last) = (key, false);
+                (self.next, part.is_last) = (key, false);
                 break;
             }
             n_bytes += key.len() + value.len();

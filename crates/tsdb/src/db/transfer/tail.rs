@@ -99,7 +99,7 @@ impl Tsdb {
                     let new = (block.head.slots(), GroupSelection::new());
                     let (time, series) = dictionaries.entry(id).or_insert(new);
                     *time = time.union(block.head.slots());
-                    *series.entry(id).or_default() |= block.ordinals();
+                    *series.of_mut(id) |= block.ordinals();
                 }
             }
             for (id, (time, series)) in dictionaries {

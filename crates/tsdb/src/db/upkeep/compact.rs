@@ -13,7 +13,7 @@ use crate::{
     block::{BlockBuilder, Compression, EncodedBlock, compacted_order},
     db::{
         Tsdb,
-        read::{series_labels::SeriesLabels, store_reader::ReadPurpose},
+        read::{select::GroupSelection, series_labels::SeriesLabels, store_reader::ReadPurpose},
         state::{
             stored_block::{BlockId, StoredBlock},
             tombstones::TombstoneSet,
@@ -144,7 +144,7 @@ impl Tsdb {
             let labels = if tombstones.is_empty() {
                 SeriesLabels::default()
             } else {
-                let selection = BTreeMap::from([(dictionary, ordinals)]);
+                let selection = GroupSelection::of(dictionary, ordinals);
                 let bounds = segments.iter().map(|segment| segment.head.bounds);
                 let bounds = bounds.reduce(TimeRange::union).unwrap_or(TimeRange::ALL);
                 reader.series_labels(group, &selection, bounds)?

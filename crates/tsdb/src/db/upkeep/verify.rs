@@ -10,7 +10,7 @@ use crate::{
     codec::DecodeError,
     db::{
         Tsdb,
-        read::{series_labels::SeriesLabels, store_reader::ReadPurpose},
+        read::{select::GroupSelection, series_labels::SeriesLabels, store_reader::ReadPurpose},
         state::damage::unless_corrupt,
     },
     error::TsdbError,
@@ -174,7 +174,7 @@ impl Tsdb {
         let reader = self.reader(ReadPurpose::Maintenance);
         let mut labels = SeriesLabels::default();
         if self.families.volumes.with_dictionary(id).is_some() {
-            let selection = BTreeMap::from([(id, ordinals.clone())]);
+            let selection = GroupSelection::of(id, ordinals.clone());
             reader.load_missing_labels(group, &selection, range, &mut labels)?;
         } else {
             // Unlike a query, this reads all chunks of the dictionary.

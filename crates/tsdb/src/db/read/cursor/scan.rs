@@ -11,7 +11,7 @@ use crate::{
         read::store_reader::ReadPurpose,
         state::{
             damage::unless_corrupt,
-            families::head_cache::{Extent, Heads, KeptHead, ListedBlock},
+            families::head_cache::{Extent, Heads, KeptHead, Listed, ListedBlock},
             stored_block::{CHUNK, HEAD, StoredBlock},
         },
     },
@@ -36,6 +36,8 @@ struct BlockScan<'r> {
     next_start: Option<Timestamp>,
     /// Whether no damaged block was left out so far.
     is_intact: bool,
+    /// The head of the last block, as it is stored.
+    stored: Vec<u8>,
 }
 
 impl<'r> Cursor<'r> {
@@ -57,13 +59,14 @@ impl<'r> Cursor<'r> {
         family: &str,
     ) -> Result<impl Iterator<Item = ListedBlock> + use<'r>, TsdbError> {
         let all = self.list(family)?;
-        Ok(Vec::from_iter(self.needed(&all).cloned()).into_iter())
+        Ok(Vec::from_iter(self.needed(&all).map(|block| ListedBlock::clone(&block))).into_iter())
     }
 
     /// Iterates over those of `all` blocks of a family that a query needs.
-    pub(super) fn needed(self, all: &[ListedBlock]) -> impl Iterator<Item = &ListedBlock> {
+    pub(super) fn needed(self, all: &Heads) -> impl Iterator<Item = Listed> {
         let first = all.partition_point(|block| block.id.end < self.times().start());
-        all[first..].iter().filter(move |block| self.needs(block))
+        let indexes = (first..all.len()).filter(move |index| self.needs(&all[*index]));
+        indexes.map(|index| Listed::new(all, index))
     }
 
     /// Returns `block` with its head. Returns `None` if that is damaged, or if its rows have moved to a part that the cursor reaches later.
@@ -111,7 +114,7 @@ impl<'r> Cursor<'r> {
         let mut scan = self.scan(family, vacancy.extent.since, vacancy.extent.last_start)?;
         let (mut blocks, mut first_kept, mut n_kept_bytes) = (Vec::new(), 0, 0);
         while let Some(block) = scan.next().transpose()? {
-            let block = ListedBlock::from(block);
+            let block = ListedBlock::new(block, &scan.stored);
             n_kept_bytes += block.head.as_ref().map_or(0, KeptHead::n_bytes);
             blocks.push(block);
             while n_kept_bytes > max_bytes {
@@ -143,6 +146,7 @@ impl<'r> Cursor<'r> {
             last_start,
             next_start: None,
             is_intact: true,
+            stored: Vec::new(),
         })
     }
 
@@ -181,7 +185,12 @@ impl Iterator for BlockScan<'_> {
     fn next(&mut self) -> Option<Self::Item> {
         let Cursor { reader, group, .. } = self.cursor;
         loop {
-            match unless_corrupt(StoredBlock::decode(&self.family, self.entries.next()?)) {
+            let block = self.entries.next()?.map_err(TsdbError::from);
+            let block = block.and_then(|(key, head)| {
+                self.stored = head;
+                StoredBlock::decode(&self.family, &key, &self.stored)
+            });
+            match unless_corrupt(block) {
                 Ok(Ok(block)) if block.head.slots().start() > self.last_start => {
                     self.next_start = Some(block.head.slots().start());
                     return None;

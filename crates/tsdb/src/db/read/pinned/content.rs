@@ -1,16 +1,15 @@
 //! Identifies what a replica has of a group, mostly from the lists of its blocks.
 use model::{DynSort as _, GroupKey, RowHeader, RowRun, TimeRange};
 
-use super::PinnedSelection;
+use super::{PinnedGroup, PinnedSelection};
 use crate::{
     db::{
         EXPLICIT_AFTER, EXPLICIT_BEFORE,
         read::{
             cursor::{Cursor, Part},
-            select::GroupSelection,
             store_reader::StoreReader,
         },
-        state::families::head_cache::ListedBlock,
+        state::families::head_cache::{Listed, ListedBlock},
     },
     error::TsdbError,
     table::RowRange,
@@ -19,7 +18,7 @@ use crate::{
 /// Where some rows of a scraped group are.
 enum Source {
     Head(Vec<RowHeader>),
-    Block(ListedBlock),
+    Block(Listed),
 }
 
 impl Source {
@@ -34,27 +33,30 @@ impl Source {
     fn rows(&self, cursor: Cursor<'_>) -> Result<Option<Vec<RowHeader>>, TsdbError> {
         Ok(match self {
             Self::Head(rows) => Some(rows.clone()),
-            Self::Block(block) => {
-                (cursor.load(block.clone())?).map(|block| cursor.headers(Part::Stored(block)))
-            }
+            Self::Block(block) => (cursor.load(ListedBlock::clone(block))?)
+                .map(|block| cursor.headers(Part::Stored(block))),
         })
     }
 }
 
 impl PinnedSelection {
-    /// Returns false if no part of a group with the selected `series` reaches into the range.
+    /// Returns false if no part of `group` with selected series reaches into the range.
     pub(super) fn may_have_samples(
         &self,
         key: GroupKey,
-        series: &GroupSelection,
+        group: &PinnedGroup,
         reader: &StoreReader<'_>,
     ) -> Result<bool, TsdbError> {
-        if self.db.head.may_reach(key, self.range) {
+        let is_in_head = match &group.head {
+            Some(head) => head.lock().may_reach(self.range),
+            None => self.db.head.may_reach(key, self.range),
+        };
+        if is_in_head {
             return Ok(true);
         }
         let (cursor, mut reaches) = (reader.cursor(key, RowRange::Times(self.range)), false);
         cursor
-            .selecting(series)
+            .selecting(&group.series)
             .for_each_listed(&self.view, |block| {
                 reaches |= block.bounds().overlaps(self.range);
             })?;
@@ -65,11 +67,12 @@ impl PinnedSelection {
     pub(super) fn row_runs(
         &self,
         key: GroupKey,
+        group: &PinnedGroup,
         reader: &StoreReader<'_>,
     ) -> Result<Vec<RowRun>, TsdbError> {
         loop {
             let n_dropped = self.db.families.n_dropped();
-            let (runs, is_whole) = self.listed_row_runs(key, reader)?;
+            let (runs, is_whole) = self.listed_row_runs(key, group, reader)?;
             // Otherwise a compaction has moved rows, which the next lists have.
             if is_whole || n_dropped == self.db.families.n_dropped() {
                 return Ok(runs);
@@ -81,6 +84,7 @@ impl PinnedSelection {
     fn listed_row_runs(
         &self,
         key: GroupKey,
+        group: &PinnedGroup,
         reader: &StoreReader<'_>,
     ) -> Result<(Vec<RowRun>, bool), TsdbError> {
         let range = self.range;
@@ -90,22 +94,18 @@ impl PinnedSelection {
         );
         let times = range.union(TimeRange::at(slots.start()));
         let cursor = reader.cursor(key, RowRange::Times(times));
-        let in_head = self.db.head.visible_headers(key, &self.view);
-        let mut sources = Vec::from_iter((!in_head.is_empty()).then_some(Source::Head(in_head)));
-        cursor.for_each_listed(&self.view, |block| {
-            sources.push(Source::Block(block.clone()))
-        })?;
+        let in_head =
+            (group.head.as_ref()).map(|head| head.lock().visible_headers(range, &self.view));
+        let mut sources = Vec::from_iter(in_head.filter(|rows| !rows.is_empty()).map(Source::Head));
+        cursor.for_each_listed(&self.view, |block| sources.push(Source::Block(block)))?;
         sources.dyn_sort_by_key(|source| source.slots().start());
 
         let (mut runs, mut is_whole, mut rest) = (Vec::new(), true, &sources[..]);
         while !rest.is_empty() {
             let overlapping;
             (overlapping, rest) = rest.split_at(n_overlapping(rest));
-            if let [
-                Source::Block(ListedBlock {
-                    runs: Some(own), ..
-                }),
-            ] = overlapping
+            if let [Source::Block(block)] = overlapping
+                && let Some(own) = &block.runs
                 && own.push_to(&mut runs, slots, range)
             {
                 continue;

@@ -3,21 +3,24 @@
 //! Tables and slices cost more than such samples do. So the parts of a group are appended to one another, into buffers that the batch shares.
 //! That is exact for floats with the times of their rows, in parts that do not overlap. Deletions, overlaps, explicit timestamps, histograms and
 //! damage need the merge of [`PinnedSelection::open`].
+mod blocks;
 mod series;
 
 use model::{GroupKey, Millis, Series, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
+use smallvec::SmallVec;
 
-use self::series::SeriesBuffers;
-use super::{PinnedSelection, sliding};
+use self::{blocks::BlockReader, series::SeriesBuffers};
+use super::{PinnedGroup, PinnedSelection, sliding};
 use crate::{
+    block::FloatColumn,
     db::{
         read::{
             group::Needs,
             select::GroupSelection,
             store_reader::{ReadPurpose, StoreReader},
         },
-        state::families::head_cache::ListedBlock,
+        state::families::head_cache::Listed,
     },
     dictionary::{Dictionary, Reducer},
     group::{Group, HeadRow},
@@ -48,7 +51,8 @@ pub struct FloatReader<'p> {
     reducer: Reducer,
     series: SeriesBuffers,
     head: HeadCopy,
-    blocks: Vec<ListedBlock>,
+    blocks: Vec<Listed>,
+    block_reader: BlockReader<'p>,
 }
 
 /// The selected samples in the head. It is read first, since its rows may move to a segment, and appended last.
@@ -70,6 +74,7 @@ struct HeadCopy {
 #[derive(Clone, Copy)]
 struct Current<'g> {
     key: GroupKey,
+    group: &'g PinnedGroup,
     selection: &'g GroupSelection,
     reader: &'g StoreReader<'g>,
 }
@@ -100,6 +105,7 @@ impl PinnedSelection {
             series: SeriesBuffers::default(),
             head: HeadCopy::default(),
             blocks: Vec::new(),
+            block_reader: BlockReader::new(&*self.db.store),
         }
     }
 }
@@ -109,7 +115,8 @@ impl FloatReader<'_> {
     /// merge, or cannot be read. [`PinnedSelection::open`] then has the series or the error.
     pub fn read(&mut self, key: GroupKey) -> Option<&[Series]> {
         let PinnedSelection { db, view, .. } = self.pinned;
-        let selection = &self.pinned.groups.get(&key)?.series;
+        let group = self.pinned.groups.get(&key)?;
+        let selection = &group.series;
         if selection
             .values()
             .any(|ordinals| ordinals.len() > self.max_series)
@@ -119,6 +126,7 @@ impl FloatReader<'_> {
         let reader = &db.reader(ReadPurpose::Query);
         let current = Current {
             key,
+            group,
             selection,
             reader,
         };
@@ -128,8 +136,8 @@ impl FloatReader<'_> {
             self.find_parts(current, None, &mut blocks)?;
         }
 
-        let is_compacted =
-            (blocks.iter()).any(|block| !FamilyKind::Segments.includes(&block.family));
+        let is_compacted = group.n_series > 1
+            && (blocks.iter()).any(|block| !FamilyKind::Segments.includes(&block.family));
         self.append_blocks(current, &mut blocks)?;
         self.blocks = blocks;
         self.append_head(current)?;
@@ -144,13 +152,14 @@ impl FloatReader<'_> {
         &mut self,
         current: Current<'_>,
         latest: Option<Timestamp>,
-        blocks: &mut Vec<ListedBlock>,
+        blocks: &mut Vec<Listed>,
     ) -> Option<()> {
         let (
             Current {
                 key,
                 selection,
                 reader,
+                ..
             },
             range,
         ) = (current, self.pinned.range);
@@ -163,9 +172,7 @@ impl FloatReader<'_> {
             .cursor(key, RowRange::Times(range))
             .selecting(selection);
         blocks.clear();
-        let add = |block: &ListedBlock| {
-            blocks.extend(block.bounds().overlaps(range).then(|| block.clone()));
-        };
+        let add = |block: Listed| blocks.extend(block.bounds().overlaps(range).then_some(block));
         cursor.for_each_listed(&self.pinned.view, add).ok()
     }
 
@@ -184,7 +191,7 @@ impl FloatReader<'_> {
                 &mut copy.tables,
                 &mut |_, _| {},
             );
-        } else if let Some(group) = head.group(current.key) {
+        } else if let Some(group) = &current.group.head {
             self.copy_rows(current, &group.lock(), latest)?;
         }
         Some(())
@@ -198,6 +205,11 @@ impl FloatReader<'_> {
         latest: Option<Timestamp>,
     ) -> Option<()> {
         let PinnedSelection { range, view, .. } = self.pinned;
+        self.head.first_slot = group.rows.first().map(|row| row.header.slot);
+        if group.rows_unless_after(*range).is_empty() {
+            return Some(());
+        }
+
         let selected = |row: &HeadRow| current.selection.get(&row.values.dictionary());
         let has_explicit_time = |row: &HeadRow| {
             let mut ordinals = selected(row).into_iter().flatten();
@@ -207,7 +219,6 @@ impl FloatReader<'_> {
             return None;
         }
 
-        self.head.first_slot = group.rows.first().map(|row| row.header.slot);
         let last = latest.and_then(|at| self.last_row(current, group, at));
         let header = last.map(|index| group.rows[index].header);
         self.head.skipped_until = header.map(|header| header.at.min(header.slot));
@@ -249,8 +260,8 @@ impl FloatReader<'_> {
     }
 
     /// Appends `blocks`, and leaves the list empty.
-    fn append_blocks(&mut self, current: Current<'_>, blocks: &mut Vec<ListedBlock>) -> Option<()> {
-        let Current { key, reader, .. } = current;
+    fn append_blocks(&mut self, current: Current<'_>, blocks: &mut Vec<Listed>) -> Option<()> {
+        let key = current.key;
         blocks.sort_unstable_by_key(|block| block.slots.start());
         let slots = blocks.iter().map(|block| block.slots);
         let slots = slots.chain(self.head.first_slot.map(TimeRange::at));
@@ -259,21 +270,15 @@ impl FloatReader<'_> {
             return None;
         }
 
-        let range = self.pinned.range;
-        for block in blocks.drain(..) {
-            let mut block = reader
-                .cursor(key, RowRange::Times(range))
-                .load(block)
-                .ok()??;
-            let (first, times) = block.head.narrow_to_times(range)?;
-            self.series.add_rows(times)?;
-            let id = block.id.dictionary;
-            let Some(ordinals) = current.selection.get(&id) else {
-                continue;
-            };
-            for column in reader.read(&block, ordinals).ok()?? {
+        for listed in blocks.drain(..) {
+            let block = (self.block_reader).open(&listed, self.pinned.range, &mut self.series)?;
+            let id = listed.id.dictionary;
+            let wanted =
+                SmallVec::<[u32; 8]>::from_iter(current.selection.get(&id).into_iter().flatten());
+            for chunk in block.chunks_with(&wanted) {
                 self.load_labels(current, id)?;
-                self.series.append_column(id, &column, first)?;
+                let append = |column: FloatColumn<'_>| self.series.append_floats(id, &column);
+                (self.block_reader).read((&listed, &block), chunk, &wanted, append)?;
             }
         }
         Some(())
@@ -288,7 +293,7 @@ impl FloatReader<'_> {
             self.series.add_rows(table.rows.iter().map(|row| row.at))?;
             for column in &table.columns {
                 self.load_labels(current, table.dictionary)?;
-                self.series.append_column(table.dictionary, column, 0)?;
+                self.series.append_column(table.dictionary, column)?;
             }
         }
         Some(())
@@ -296,9 +301,9 @@ impl FloatReader<'_> {
 
     /// Finds the labels of the selected series of the dictionary `id`, in memory or else in the store. Returns `None` if that fails.
     fn load_labels(&mut self, current: Current<'_>, id: DictionaryId) -> Option<()> {
-        let (db, ordinals) = (&self.pinned.db, current.selection.get(&id)?);
+        let (pinned, ordinals) = (self.pinned, current.selection.get(&id)?);
         if !self.series.has_dictionary(id) {
-            db.head.for_each_dictionary(current.key, |dictionary| {
+            pinned.for_each_dictionary(current.key, current.group, |dictionary| {
                 if dictionary.id == id {
                     self.add_labels(current, dictionary, ordinals);
                 }

@@ -43,7 +43,7 @@ impl PinnedSelection {
             .view
             .shelf
             .with_slots_in(self.range)
-            .filter(|open| series.contains_key(&open.volume.dictionary))
+            .filter(|open| series.get(&open.volume.dictionary).is_some())
         {
             if self
                 .view

@@ -1,17 +1,14 @@
 //! Caches the list of the blocks of each group, and their decoded heads while there is room. Finding them takes a seek in every table file of
 //! their family, which is most of the work for a selection with few series per group, such as `up`. A group with many timelines has
 //! hundreds of blocks in a family, of which a query for one pod needs a few.
-use std::{
-    hash::{Hash, Hasher},
-    sync::Arc,
-    time::Duration,
-};
+use std::{ops::Deref, sync::Arc, time::Duration};
 
 use model::{GroupKey, Millis, TimeRange, Timestamp};
 use quick_cache::{
-    DefaultHashBuilder, Equivalent, Weighter,
+    DefaultHashBuilder, Weighter,
     sync::{Cache, DefaultLifecycle, GuardResult, PlaceholderGuard},
 };
+use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{
     block::{BlockHead, SlotRuns},
@@ -24,6 +21,8 @@ const MAX_BYTES: u64 = 32 << 20;
 const MAX_BYTES_FOR_HEADS: u64 = MAX_BYTES / 2;
 /// The number of columns from which on decoding a head takes longer than getting it from the store.
 const MANY_COLUMNS: usize = 2048;
+/// A head of up to this size takes about as much room as the rest of its list, and is always kept.
+const SMALL_HEAD_BYTES: usize = 512;
 /// The size of the largest entry in bytes. It holds two hours of a target with 100,000 series.
 const MAX_ENTRY_BYTES: u64 = 4 << 20;
 /// The approximate size of an entry without heads.
@@ -47,15 +46,38 @@ pub(crate) struct ListedBlock {
     pub(crate) runs: Option<SlotRuns>,
     /// The digest of a sealed block.
     pub(crate) digest: Option<u64>,
+    is_striped: bool,
     /// If this is not kept, it is read again.
     pub(crate) head: Option<KeptHead>,
+}
+
+/// A block in its list. Unlike a copy of the block, this touches no other memory.
+#[derive(Debug)]
+pub(crate) struct Listed {
+    all: Heads,
+    index: usize,
+}
+
+impl Listed {
+    pub(crate) fn new(all: &Heads, index: usize) -> Self {
+        let all = Arc::clone(all);
+        Self { all, index }
+    }
+}
+
+impl Deref for Listed {
+    type Target = ListedBlock;
+
+    fn deref(&self) -> &ListedBlock {
+        &self.all[self.index]
+    }
 }
 
 /// A head in a list.
 #[derive(Clone, Debug)]
 pub(crate) enum KeptHead {
     Decoded(Arc<BlockHead>),
-    /// That of a striped block, as it is stored.
+    /// That of a block with few columns, as it is stored, which takes much less room.
     Stored(Arc<[u8]>),
 }
 
@@ -68,9 +90,13 @@ impl KeptHead {
     }
 }
 
-impl From<StoredBlock> for ListedBlock {
-    fn from(StoredBlock { family, id, head }: StoredBlock) -> Self {
+impl ListedBlock {
+    /// Lists a block whose head was decoded from `stored`.
+    pub(crate) fn new(StoredBlock { family, id, head }: StoredBlock, stored: &[u8]) -> Self {
+        let is_striped = head.is_striped;
+        let is_small = is_striped || head.is_inline() || head.by_metric.is_some();
         Self {
+            is_striped,
             family,
             id,
             slots: head.slots(),
@@ -78,15 +104,14 @@ impl From<StoredBlock> for ListedBlock {
             ordinals: id.group.is_pushed().then(|| Arc::clone(&head.ordinals)),
             runs: (!id.group.is_pushed()).then(|| head.slot_runs()).flatten(),
             digest: head.sealed.as_ref().map(|sealed| sealed.digest),
-            head: Some(match head.striped {
-                Some(stored) => KeptHead::Stored(stored),
-                None => KeptHead::Decoded(Arc::new(head)),
+            head: Some(if is_small {
+                KeptHead::Stored(stored.into())
+            } else {
+                KeptHead::Decoded(Arc::new(head))
             }),
         }
     }
-}
 
-impl ListedBlock {
     /// Returns the range from the earliest to the latest time of any row or sample.
     pub(crate) fn bounds(&self) -> TimeRange {
         TimeRange::between(self.start, self.id.end)
@@ -104,10 +129,10 @@ impl ListedBlock {
     /// Returns the block as the cache keeps it.
     fn cached(&self, has_room: bool) -> Self {
         let is_kept = |head: &&KeptHead| match head {
-            // Sealed heads are large, and would displace those that rules need.
-            _ if self.digest.is_some() => false,
+            // These sealed heads are large, and would displace those that rules need.
+            KeptHead::Decoded(_) if self.digest.is_some() => false,
             KeptHead::Decoded(head) => has_room || head.ordinals.len() >= MANY_COLUMNS,
-            KeptHead::Stored(_) => true,
+            KeptHead::Stored(head) => has_room || self.is_striped || head.len() <= SMALL_HEAD_BYTES,
         };
         Self {
             head: self.head.as_ref().filter(is_kept).cloned(),
@@ -120,22 +145,13 @@ impl ListedBlock {
 #[derive(Debug)]
 pub(crate) struct HeadCache(Cache<Key, Entry, Bytes>);
 
-#[derive(Clone, Debug, PartialEq, Eq)]
-struct Key(Box<str>, GroupKey);
+/// The hash of a family's name, which takes no look-up of its own in memory, and a group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+struct Key(u64, GroupKey);
 
-/// Finds a [`Key`] without an allocation.
-#[derive(Hash)]
-struct KeyRef<'k>(&'k str, GroupKey);
-
-impl Hash for Key {
-    fn hash<H: Hasher>(&self, state: &mut H) {
-        KeyRef(&self.0, self.1).hash(state);
-    }
-}
-
-impl Equivalent<Key> for KeyRef<'_> {
-    fn equivalent(&self, key: &Key) -> bool {
-        self.1 == key.1 && *self.0 == *key.0
+impl Key {
+    fn new(family: &str, group: GroupKey) -> Self {
+        Self(xxh3_64(family.as_bytes()), group)
     }
 }
 
@@ -222,7 +238,8 @@ impl HeadCache {
         group: GroupKey,
         mut extent: Extent,
     ) -> Result<Heads, Vacancy<'_>> {
-        let mut found = self.0.get(&KeyRef(family, group));
+        let key = Key::new(family, group);
+        let mut found = self.0.get(&key);
         let place = loop {
             match found {
                 Some(entry) if entry.extent.union(extent) == entry.extent => return Ok(entry.heads),
@@ -232,7 +249,6 @@ impl HeadCache {
                 }
                 None => {}
             }
-            let key = Key(family.into(), group);
             match self.0.get_value_or_guard(&key, Some(Duration::ZERO)) {
                 GuardResult::Value(entry) => found = Some(entry),
                 GuardResult::Guard(place) => break Some(place),
@@ -248,7 +264,7 @@ impl HeadCache {
 
     /// Drops the heads of `group` in `family`. Must be called after they have changed.
     pub(crate) fn invalidate(&self, family: &str, group: GroupKey) {
-        self.0.remove(&KeyRef(family, group));
+        self.0.remove(&Key::new(family, group));
     }
 
     /// Drops all heads.

@@ -1,9 +1,12 @@
 //! What a read must know of segments and blocks before it asks the store: which families exist, and how new their data is.
 //!
 //! Both are updated before a write, and so before its rows leave their previous place.
-use std::sync::{
-    Arc,
-    atomic::{AtomicI64, Ordering::SeqCst},
+use std::{
+    borrow::Cow,
+    sync::{
+        Arc,
+        atomic::{AtomicI64, AtomicU64, Ordering::SeqCst},
+    },
 };
 
 use model::{GroupKey, TimeRange, Timestamp};
@@ -17,14 +20,23 @@ const N_BOUNDS: u64 = 1 << 14;
 /// The families of segments and blocks.
 #[derive(Debug)]
 pub(crate) struct UnsealedFamilies {
-    /// Those of each kind ascend by their span.
-    listed: RwLock<Arc<[Family]>>,
+    listed: RwLock<FamilyList>,
+    /// The version of that list, which a reader compares for each group.
+    version: AtomicU64,
     /// Upper bounds of the times in segments, by the remainder of the group's key.
     segment_ends: Box<[AtomicI64]>,
     /// The same for the blocks of all groups.
     block_end: AtomicI64,
     /// The same for all that earlier processes have written.
     inherited_end: AtomicI64,
+}
+
+/// The families at one moment.
+#[derive(Clone, Debug)]
+pub(crate) struct FamilyList {
+    version: u64,
+    /// Those of each kind ascend by their span.
+    families: Arc<[Family]>,
 }
 
 #[derive(Debug)]
@@ -44,7 +56,11 @@ impl UnsealedFamilies {
             i64::MAX
         };
         Self {
-            listed: RwLock::new(listed),
+            listed: RwLock::new(FamilyList {
+                version: 0,
+                families: listed,
+            }),
+            version: AtomicU64::new(0),
             segment_ends: (0..N_BOUNDS).map(|_| AtomicI64::new(i64::MIN)).collect(),
             block_end: AtomicI64::new(i64::MIN),
             inherited_end: AtomicI64::new(inherited_end),
@@ -58,7 +74,25 @@ impl UnsealedFamilies {
 
     /// Records that the families are now those among `names`.
     pub(super) fn set<'n>(&self, names: impl IntoIterator<Item = &'n String> + Copy) {
-        *self.listed.write() = list(names);
+        let mut listed = self.listed.write();
+        *listed = FamilyList {
+            version: self.version.fetch_add(1, SeqCst) + 1,
+            families: list(names),
+        };
+    }
+
+    /// Returns the present families.
+    pub(crate) fn list(&self) -> FamilyList {
+        self.listed.read().clone()
+    }
+
+    /// Returns the same, without a lock if they are still the `known` ones.
+    pub(crate) fn list_since<'k>(&self, known: &'k FamilyList) -> Cow<'k, FamilyList> {
+        if known.version == self.version.load(SeqCst) {
+            Cow::Borrowed(known)
+        } else {
+            Cow::Owned(self.list())
+        }
     }
 
     /// Records that the entry `key` is about to be written to `family`.
@@ -84,12 +118,8 @@ impl UnsealedFamilies {
         kind: FamilyKind,
         slots: TimeRange,
     ) -> impl Iterator<Item = Arc<str>> + use<> {
-        let wanted = kind.span_at(slots.start())..=kind.span_at(slots.end());
-        let listed = Arc::clone(&self.listed.read());
-        (0..listed.len()).filter_map(move |i| {
-            let family = &listed[i];
-            (family.kind == kind && wanted.contains(&family.span)).then(|| Arc::clone(&family.name))
-        })
+        let listed = self.list();
+        Vec::from_iter(listed.of_slots(kind, slots).cloned()).into_iter()
     }
 
     fn end_of(&self, kind: FamilyKind, group: GroupKey) -> &AtomicI64 {
@@ -97,6 +127,23 @@ impl UnsealedFamilies {
             FamilyKind::Segments => &self.segment_ends[(group.0 % N_BOUNDS) as usize],
             _ => &self.block_end,
         }
+    }
+}
+
+impl FamilyList {
+    /// Iterates over the families of `kind` that may have rows with `slots`.
+    pub(crate) fn of_slots(
+        &self,
+        kind: FamilyKind,
+        slots: TimeRange,
+    ) -> impl Iterator<Item = &Arc<str>> {
+        let wanted = kind.span_at(slots.start())..=kind.span_at(slots.end());
+        let is_wanted =
+            move |family: &&Family| family.kind == kind && wanted.contains(&family.span);
+        self.families
+            .iter()
+            .filter(is_wanted)
+            .map(|family| &family.name)
     }
 }
 

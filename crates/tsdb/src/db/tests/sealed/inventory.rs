@@ -90,7 +90,7 @@ fn damaged_blocks_are_not_in_the_inventory() {
         .unwrap()
         .map(Result::unwrap)
     {
-        if key[9] == state::stored_block::CHUNK {
+        if key[9] == PAGE {
             batch.put(&family, key, "garbage");
         }
     }
@@ -184,7 +184,7 @@ fn a_short_hole_reads_no_imported_columns_until_damage_is_known() {
     let family = db.families.volumes.shelf().of_day(0).unwrap().family();
     for entry in store.scan(&family, KeyRange::prefix(&[1])).unwrap() {
         let (key, _) = entry.unwrap();
-        if key[9] == state::stored_block::CHUNK {
+        if key[9] == PAGE {
             batch.put(&family, key, "garbage");
         }
     }

@@ -64,12 +64,7 @@ fn check(db: &Tsdb, kind: &str) {
             assert_eq!(block.head.ordinals.len(), N_METRICS, "{family}");
             // A copy arrives in pieces, whose ends may leave a single row.
             let is_striped = kind == "blocks" && block.head.rows.len() > 1;
-            assert_eq!(
-                block.head.striped.is_some(),
-                is_striped,
-                "{:?}",
-                block.head.rows
-            );
+            assert_eq!(block.head.is_striped, is_striped, "{:?}", block.head.rows);
             n_cells += N_METRICS * block.head.rows.len();
         }
     }

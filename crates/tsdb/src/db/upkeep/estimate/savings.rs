@@ -5,18 +5,21 @@ use roaring::RoaringBitmap;
 use store::Store;
 
 use super::{
-    compression::{compressed, saved_bytes},
+    compression::{compressed, saved_bytes, saved_in_page},
     quota::Quota,
 };
 use crate::{
-    block::BlockBuilder,
+    block::{BlockBuilder, Detail, Place},
     db::{
         Tsdb,
         read::{
             store_reader::{ReadPurpose, StoreReader},
             volume::{LABELS_PER_CHUNK, labels_key},
         },
-        state::stored_block::{HEAD, StoredBlock},
+        state::{
+            pages::Address,
+            stored_block::{HEAD, StoredBlock},
+        },
     },
     dictionary,
     error::TsdbError,
@@ -81,11 +84,16 @@ impl<'s> Savings<'s> {
                 (0..block.head.n_chunks()).map(|i| n_dropped(block.head.chunk_ordinals(i)));
             for (number, quota) in quota.divide(weights) {
                 let number = number as u16;
-                let keys = [block.chunk_key(number), id.summary_key(number)];
+                let addresses = Detail::ALL.map(|detail| block.address(number, detail));
                 let of_chunk = if is_whole {
-                    self.of_stored(&keys[0])? + self.of_stored(&keys[1])?
+                    let of_whole = |address| self.of_chunk(address, None);
+                    addresses
+                        .iter()
+                        .flatten()
+                        .map(of_whole)
+                        .sum::<Result<f64, _>>()?
                 } else {
-                    self.of_columns(&block, number, &keys, dropped)?
+                    self.of_columns(&block, number, &addresses, dropped)?
                 };
                 saved += quota.scale * of_chunk;
             }
@@ -94,16 +102,16 @@ impl<'s> Savings<'s> {
         Ok(saved)
     }
 
-    /// Returns the bytes that dropping some columns saves in the chunk and the summary under `keys`.
+    /// Returns the bytes that dropping some columns saves in the chunk and the summary at `addresses`.
     /// Explicit timestamps save nothing, since other columns of the block may borrow them.
     fn of_columns(
         &self,
         block: &StoredBlock,
         number: u16,
-        keys: &[Vec<u8>; 2],
+        addresses: &[Option<Address>; 2],
         dropped: &RoaringBitmap,
     ) -> Result<f64, TsdbError> {
-        let StoredBlock { family, id, head } = block;
+        let StoredBlock { id, head, .. } = block;
         let ordinals = head.chunk_ordinals(number).iter().collect();
         let mut columns = self.reader.read(block, &ordinals)?.unwrap_or_default();
         let mut builder = BlockBuilder::sealed(id.group, head.rows.clone(), columns.len(), 1);
@@ -117,9 +125,34 @@ impl<'s> Savings<'s> {
         let before = encode(&columns);
         columns.retain(|column| !dropped.contains(column.ordinal.0));
         let after = encode(&columns);
-        (keys.iter().zip(before).zip(after))
-            .map(|((key, before), after)| saved_bytes(self.store, family, key, &before, &after))
+        let of_change = |((address, before), after): ((&Option<Address>, _), _)| match address {
+            Some(address) => self.of_chunk(address, Some([before, after])),
+            None => Ok(0.0),
+        };
+        (addresses.iter().zip(before).zip(after))
+            .map(of_change)
             .sum()
+    }
+
+    /// Returns the savings if the chunk or summary at `address` changes from the first to the second of `versions`, or else is dropped.
+    fn of_chunk(
+        &self,
+        address: &Address,
+        versions: Option<[Vec<u8>; 2]>,
+    ) -> Result<f64, TsdbError> {
+        let family = self.volume.family();
+        match (address, versions) {
+            (Address::Key(key), None) => self.of_stored(key),
+            (Address::Key(key), Some([before, after])) => {
+                saved_bytes(self.store, &family, key, &before, &after)
+            }
+            (Address::Page(Place { page, bytes }), versions) => {
+                let page = self.store.get(&family, &page.key())?.unwrap_or_default();
+                let stored = || page.get(bytes.clone()).unwrap_or_default().to_vec();
+                let [before, after] = versions.unwrap_or_else(|| [stored(), Vec::new()]);
+                Ok(saved_in_page(&page, bytes.clone(), &before, &after))
+            }
+        }
     }
 
     /// Returns the savings in the dictionary of `group` and in the index without the ordinals `dropped`.

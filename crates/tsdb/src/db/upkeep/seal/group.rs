@@ -112,8 +112,7 @@ impl GroupSealer {
                 dictionary: self.volume.dictionary,
                 position,
             };
-            id.entries(encoded)
-                .try_for_each(|entry| output.push(entry))?;
+            output.push_blocks(id.entries(encoded).collect())?;
         }
         Ok(())
     }
@@ -129,13 +128,12 @@ impl GroupSealer {
         let group = self.group;
         let rows = sources.rows(block.slots, block.series)?;
         let mut builder =
-            BlockBuilder::sealed(group, rows.clone(), block.series.len(), n_timelines);
+            BlockBuilder::of_volume(group, rows.clone(), block.series.len(), n_timelines);
         load.visit_columns(sources, &rows, block.series, |labels, mut column| {
             output.n_samples += column.values.numbers_mut().len();
-            builder.add_to_digest(labels, &column);
             let next = self.ordinals.len() as u32;
             column.ordinal = Ordinal(*self.ordinals.entry(labels.clone()).or_insert(next));
-            builder.push(column);
+            builder.push_series(labels, column);
             Ok(())
         })?;
         Ok(builder)

@@ -14,9 +14,14 @@ use crate::{
     db::{
         Tsdb,
         read::store_reader::ReadPurpose,
-        state::{families::written_days::WrittenDays, stored_block::BlockId, volumes::sealing_key},
+        state::{
+            families::written_days::WrittenDays,
+            pages::{OwnEntries, Pager},
+            stored_block::BlockId,
+            volumes::sealing_key,
+        },
     },
-    error::TsdbError,
+    error::{ErrorKind, TsdbError},
     keys::{DATA, FamilyKind, Key, META},
     volume::{IndexId, Volume},
 };
@@ -26,6 +31,8 @@ const VERSION: u8 = 1;
 const SAMPLES_PER_STEP: usize = if cfg!(test) { 1 } else { 32 << 20 };
 /// The size at which the entries in memory become a file. A copied byte counts as a sample.
 const FILE_BYTES: usize = 32 << 20;
+/// A larger group is copied entry by entry, without pages.
+const MAX_PAGED_BYTES: usize = 16 << 20;
 
 /// A volume that is being written.
 #[derive(Debug)]
@@ -41,6 +48,7 @@ pub(super) struct Job {
     predecessor: Option<(String, BTreeSet<GroupKey>)>,
     /// The first of `groups`, if it was begun.
     current: Option<GroupSealer>,
+    pager: Pager,
 }
 
 /// The entries of a step on their way to the store.
@@ -48,14 +56,27 @@ pub(super) struct Output<'o> {
     db: &'o Tsdb,
     family: String,
     entries: Vec<Entry>,
+    pager: &'o mut Pager,
     n_bytes: usize,
     pub(super) n_samples: usize,
 }
 
 impl Output<'_> {
+    /// Adds an entry as it is.
     pub(super) fn push(&mut self, entry: Entry) -> Result<(), TsdbError> {
         self.n_bytes += entry.1.len();
         self.entries.push(entry);
+        self.flush_if_full()
+    }
+
+    /// Adds the `entries` of whole blocks. Chunks that are cut by metric go into pages.
+    pub(super) fn push_blocks(&mut self, entries: Vec<Entry>) -> Result<(), TsdbError> {
+        self.n_bytes += entries.iter().map(|(_, value)| value.len()).sum::<usize>();
+        self.pager.add(entries, &mut self.entries);
+        self.flush_if_full()
+    }
+
+    fn flush_if_full(&mut self) -> Result<(), TsdbError> {
         if self.n_bytes >= FILE_BYTES {
             self.flush()?;
         }
@@ -64,6 +85,7 @@ impl Output<'_> {
 
     fn flush(&mut self) -> Result<(), TsdbError> {
         self.n_bytes = 0;
+        self.pager.finish(&mut self.entries);
         self.entries.sort_unstable_by(|a, b| a.0.cmp(&b.0));
         let families = &self.db.families;
         families.ingest(&self.family, self.entries.drain(..).map(Ok))
@@ -123,6 +145,7 @@ impl Job {
             groups: BTreeMap::new(),
             predecessor: None,
             current: None,
+            pager: Pager::default(),
         }
     }
 
@@ -187,6 +210,7 @@ impl Job {
             db,
             family: self.volume.family(),
             entries: Vec::new(),
+            pager: &mut self.pager,
             n_bytes: 0,
             n_samples: 0,
         };
@@ -197,7 +221,11 @@ impl Job {
                 std::slice::from_ref(old) == sources && !with_deleted.contains(group)
             };
             if self.predecessor.as_ref().is_some_and(is_unchanged) {
-                self.copy(*group, &sources[0], &mut output)?;
+                copy(*group, &sources[0], self.volume, &mut output).inspect_err(|error| {
+                    if error.kind() == ErrorKind::Corrupt {
+                        db.damage.note(Some(*group), self.volume.range());
+                    }
+                })?;
             } else {
                 let new = || GroupSealer::new(self.volume, *group, self.since);
                 let current = self.current.get_or_insert_with(new);
@@ -214,21 +242,27 @@ impl Job {
             None => Ok(()),
         }
     }
+}
 
-    /// Copies the entries of `group` from the volume in `family` without decoding them.
-    fn copy(
-        &self,
-        group: GroupKey,
-        family: &str,
-        output: &mut Output<'_>,
-    ) -> Result<(), TsdbError> {
-        let (db, keys) = (output.db, Key::tag(DATA).group(group).bytes());
-        for entry in db.store.scan_once(family, KeyRange::prefix(&keys))? {
-            let (mut key, value) = entry?;
-            BlockId::set_dictionary(&mut key, self.volume.dictionary);
-            output.n_samples += value.len();
-            output.push((key, value))?;
+/// Copies the entries of `group` from the volume in `family` to `volume`, without decoding its samples.
+fn copy(
+    group: GroupKey,
+    family: &str,
+    volume: Volume,
+    output: &mut Output<'_>,
+) -> Result<(), TsdbError> {
+    let store = &*output.db.store;
+    let own = OwnEntries::open(store, family.to_owned(), group)?;
+    let (mut entries, mut n_bytes) = (Vec::new(), 0);
+    for entry in own.from(store, &[])? {
+        let (mut key, value) = entry?;
+        BlockId::set_dictionary(&mut key, volume.dictionary);
+        n_bytes += value.len();
+        entries.push((key, value));
+        if n_bytes > MAX_PAGED_BYTES {
+            entries.drain(..).try_for_each(|entry| output.push(entry))?;
         }
-        Ok(())
     }
+    output.n_samples += n_bytes;
+    output.push_blocks(entries)
 }

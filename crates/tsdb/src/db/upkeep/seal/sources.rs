@@ -92,7 +92,7 @@ impl Source {
     fn selection(all: &[Self]) -> GroupSelection {
         let mut selection = GroupSelection::new();
         for source in all {
-            *selection.entry(source.id.dictionary).or_default() |= &source.ordinals;
+            *selection.of_mut(source.id.dictionary) |= &source.ordinals;
         }
         selection
     }
@@ -231,7 +231,7 @@ impl<'d> Sources<'d> {
     fn selection(&self, series: &[usize]) -> GroupSelection {
         let mut selection = GroupSelection::new();
         for (id, ordinal) in series.iter().flat_map(|index| &self.series[*index].places) {
-            selection.entry(*id).or_default().insert(*ordinal);
+            selection.of_mut(*id).insert(*ordinal);
         }
         selection
     }

@@ -2,7 +2,7 @@
 use column::DecodeBuffer;
 use model::{DynSort as _, Labels, STALE_NAN, Sample, Series, Timestamp, is_deleted_nan};
 
-use crate::{row::DictionaryId, table::Column};
+use crate::{block::FloatColumn, row::DictionaryId, table::Column};
 
 /// Series of floats. A method returns `None` if the samples need a merge, and the buffers are then invalid until [`Self::begin`].
 #[derive(Debug, Default)]
@@ -64,37 +64,66 @@ impl SeriesBuffers {
 
     /// Begins a part whose rows have these `times`.
     pub(super) fn add_rows(&mut self, times: impl Iterator<Item = Timestamp>) -> Option<()> {
+        self.add_part(|all| {
+            all.extend(times);
+            Some(())
+        })
+    }
+
+    /// Begins a part whose times `read` appends, and returns its result.
+    pub(super) fn add_part<T>(
+        &mut self,
+        read: impl FnOnce(&mut Vec<Timestamp>) -> Option<T>,
+    ) -> Option<T> {
         if !self.is_scraped {
             self.times.clear();
         }
         self.part_start = self.times.len();
-        self.times.extend(times);
+        let result = read(&mut self.times)?;
+
         let new = &self.times[self.part_start.saturating_sub(1)..];
         // A fold does not stop early, which allows vectorization.
         let pairs = new.iter().zip(new.iter().skip(1));
-        pairs.fold(true, |all, (a, b)| all & (a < b)).then_some(())
+        pairs
+            .fold(true, |all, (a, b)| all & (a < b))
+            .then_some(result)
     }
 
-    /// Appends a column of the last part, which begins with the column's row `first`.
-    pub(super) fn append_column(
-        &mut self,
-        id: DictionaryId,
-        column: &Column,
-        first: usize,
-    ) -> Option<()> {
-        let is_own = |(ordinal, _): &(u32, usize)| *ordinal == column.ordinal.0;
-        let (_, series) = self.of_dictionary(id).find(is_own)?;
+    /// Appends a column of a table that is the last part.
+    pub(super) fn append_column(&mut self, id: DictionaryId, column: &Column) -> Option<()> {
         if !column.is_plain() || !column.times.is_empty() {
             return None;
         }
         let mut decoded = std::mem::take(&mut self.decoded);
-        let mut values = column.values.numbers(&mut decoded);
+        let floats = FloatColumn {
+            ordinal: column.ordinal.0,
+            rows: column.rows.clone(),
+            first_row: 0,
+            values: column.values.numbers(&mut decoded),
+        };
+        self.append_floats(id, &floats)?;
+        self.decoded = decoded;
+        Some(())
+    }
+
+    /// Appends a column of the last part.
+    pub(super) fn append_floats(
+        &mut self,
+        id: DictionaryId,
+        column: &FloatColumn<'_>,
+    ) -> Option<()> {
+        let is_own = |(ordinal, _): &(u32, usize)| *ordinal == column.ordinal;
+        let (_, series) = self.of_dictionary(id).find(is_own)?;
+        let mut values = column.values;
         for rows in column.rows.runs() {
             let own;
             (own, values) = values.split_at(rows.len());
-            self.append(series, (rows.start as usize).checked_sub(first)?, own)?;
+            self.append(
+                series,
+                (rows.start as usize).checked_sub(column.first_row)?,
+                own,
+            )?;
         }
-        self.decoded = decoded;
         Some(())
     }
 
@@ -123,7 +152,8 @@ impl SeriesBuffers {
 
     /// Ends the group, and returns its series that have samples.
     ///
-    /// If the group `is_compacted` into blocks, they are sorted by their labels, since blocks change the order of a histogram's buckets.
+    /// Blocks store the buckets of a histogram in an order of their own, which results must not show. So the series are sorted by their labels
+    /// if the group `is_compacted`.
     pub(super) fn finish(&mut self, is_compacted: bool) -> &[Series] {
         let mut n_kept = 0;
         for (index, next) in self.next_rows.iter().enumerate() {

@@ -1,0 +1,149 @@
+//! Reads a few columns of floats from a block, without a header for each row and without an allocation for each column.
+use std::{borrow::Cow, ops::Range};
+
+use model::{Presence, TimeRange, Timestamp};
+use smallvec::SmallVec;
+
+use super::{
+    BlockHead,
+    chain::{Chain, ChainBuffers},
+    open,
+};
+use crate::codec::Reader;
+
+/// A block whose times ascend, and the rows that are read of it.
+#[derive(Debug)]
+pub(crate) struct FloatBlock<'h> {
+    /// It may lack its rows.
+    head: Cow<'h, BlockHead>,
+    n_rows: usize,
+    window: Range<usize>,
+}
+
+/// The samples of a column in the rows that are read.
+pub(crate) struct FloatColumn<'c> {
+    pub(crate) ordinal: u32,
+    pub(crate) rows: Presence,
+    /// The first row that is read.
+    pub(crate) first_row: usize,
+    pub(crate) values: &'c [f64],
+}
+
+impl<'h> FloatBlock<'h> {
+    /// Decodes the `stored` head, and appends its times in `range` to `times`. Returns `None` if it is damaged, or if its times do not ascend.
+    pub(crate) fn decode(
+        stored: &[u8],
+        range: TimeRange,
+        times: &mut Vec<Timestamp>,
+    ) -> Option<Self> {
+        let (head, unsealed) = BlockHead::decode_packed(stored).ok()?;
+        let rows = (unsealed.as_ref()).or(head.sealed.as_ref().map(|sealed| &sealed.rows));
+        let all = &rows.filter(|rows| rows.are_in_order)?.times;
+        let (n_rows, window) = (all.len(), read_times(all, |at| *at, range, times));
+        Some(Self {
+            head: Cow::Owned(head),
+            n_rows,
+            window,
+        })
+    }
+
+    /// Like [`Self::decode`], for a head that is decoded already.
+    pub(crate) fn of(
+        head: &'h BlockHead,
+        range: TimeRange,
+        times: &mut Vec<Timestamp>,
+    ) -> Option<Self> {
+        let window = match &head.sealed {
+            Some(sealed) if sealed.rows.are_in_order => {
+                read_times(&sealed.rows.times, |at| *at, range, times)
+            }
+            None if head.rows.is_sorted_by(|a, b| a.at < b.at) => {
+                read_times(&head.rows, |row| row.at.as_millis(), range, times)
+            }
+            _ => return None,
+        };
+        Some(Self {
+            head: Cow::Borrowed(head),
+            n_rows: head.n_rows(),
+            window,
+        })
+    }
+
+    /// Returns the head, for the places of its chunks.
+    pub(crate) fn head(&self) -> &BlockHead {
+        &self.head
+    }
+
+    /// Returns the chunks with a column of `wanted`, which ascend. `None` stands for the columns in the head.
+    ///
+    /// They must be read even if no row is in the range, since an explicit timestamp may be.
+    pub(crate) fn chunks_with(&self, wanted: &[u32]) -> SmallVec<[Option<u16>; 4]> {
+        let head = &*self.head;
+        let has_any = |ordinals: &[u32]| ordinals.iter().any(|one| contains(wanted, *one));
+        if head.is_inline() {
+            has_any(&head.ordinals)
+                .then_some(None)
+                .into_iter()
+                .collect()
+        } else {
+            let numbers = (0..head.n_chunks()).filter(|i| has_any(head.chunk_ordinals(*i)));
+            numbers.map(Some).collect()
+        }
+    }
+
+    /// Passes the `wanted` columns with a sample to `visit`: those of a `chunk`, given with its number, or else those in the head.
+    ///
+    /// Returns `None` if `visit` does, or if such a column is damaged, or has explicit timestamps, histograms or start timestamps.
+    pub(crate) fn read(
+        &self,
+        chunk: Option<(u16, &[u8])>,
+        wanted: &[u32],
+        buffers: &mut ChainBuffers,
+        mut visit: impl FnMut(FloatColumn<'_>) -> Option<()>,
+    ) -> Option<()> {
+        let (mut reader, ordinals) = match chunk {
+            Some((number, chunk)) => (open(chunk).ok()?.1, self.head.chunk_ordinals(number)),
+            None => (
+                Reader::new(self.head.inline.as_deref()?),
+                &*self.head.ordinals,
+            ),
+        };
+        let last = ordinals.iter().rposition(|one| contains(wanted, *one))?;
+        let mut chain = Chain::new(self.n_rows, self.window.clone(), buffers);
+        for &ordinal in &ordinals[..=last] {
+            chain.push(reader.bytes().ok()?);
+            if contains(wanted, ordinal)
+                && let Some((rows, values)) = chain.last().ok()?
+            {
+                visit(FloatColumn {
+                    ordinal,
+                    rows,
+                    first_row: self.window.start,
+                    values,
+                })?;
+            }
+        }
+        Some(())
+    }
+}
+
+/// Appends the times in `range` of `rows`, which ascend by `time`. Returns their indexes.
+fn read_times<R>(
+    rows: &[R],
+    time: impl Fn(&R) -> i64,
+    range: TimeRange,
+    times: &mut Vec<Timestamp>,
+) -> Range<usize> {
+    let window = rows.partition_point(|row| time(row) < range.start().as_millis())
+        ..rows.partition_point(|row| time(row) <= range.end().as_millis());
+    times.extend((rows[window.clone()].iter()).map(|row| Timestamp::from_millis(time(row))));
+    window
+}
+
+/// Returns true if `ordinal` is among `wanted`, which ascend. Those of a metric are mostly close to each other.
+#[inline]
+fn contains(wanted: &[u32], ordinal: u32) -> bool {
+    wanted.first() <= Some(&ordinal)
+        && Some(&ordinal) <= wanted.last()
+        && wanted.binary_search(&ordinal).is_ok()
+}
