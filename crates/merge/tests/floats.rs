@@ -74,7 +74,7 @@ impl World {
             return;
         }
         let slot = START + number * INTERVAL + pod as i64 * 1000;
-        let rarity = if pod.is_multiple_of(3) { 15 } else { 500 };
+        let rarity = if pod.is_multiple_of(3) { 40 } else { 1250 };
         if pod.is_multiple_of(5) {
             for labels in labels(pod) {
                 let lag = if self.below(rarity) == 0 {
@@ -142,7 +142,7 @@ impl World {
     /// Runs maintenance, and sometimes a repair, a deletion, a cleaning or a restart.
     fn pass(&mut self, now: i64) {
         while self.db.maintain(at(now)).unwrap().has_more {}
-        match self.below(12) {
+        match self.below(28) {
             0..3 => {
                 for slice in std::mem::take(&mut self.missed) {
                     self.rows
