@@ -9,6 +9,7 @@ use coverage::{Leave, ShardSet};
 use futures::FutureExt as _;
 use model::{Millis, NodeId, Timestamp};
 use proto::v1::{LeaveRequest, MemberState, Role};
+use tokio::time::sleep;
 use tracing::debug;
 
 use super::{Replica, exemplars::ExemplarHandover, peers::Survey};
@@ -16,6 +17,8 @@ use crate::storage::ticks;
 
 /// How often others are asked for what they have. Within this time they save what they reported.
 const PERIOD: Duration = Duration::from_secs(2);
+/// Each ingester that leaves gets this share of the time of those that stay. While these copy from dozens, their answers take up to a megabyte.
+const PERIOD_PER_LEAVER: Duration = Duration::from_millis(100);
 /// How long pushes and shipped rows that are already under way may still be stored.
 const DRAIN_TIME: Millis = Millis::from_seconds(12);
 
@@ -105,6 +108,7 @@ impl Leaver {
         let uncopied = leave.uncopied();
         if let Some((range, shards)) = uncopied.pieces().next_back() {
             debug!(start = %range.start, end = %range.end, n_shards = shards.len(), "others lack rows of this ingester");
+            wait_for_turn(cluster).await;
         }
         uncopied.is_empty().then(|| leave.ended())
     }
@@ -132,5 +136,15 @@ impl Leaver {
         if let Err(status) = left.await {
             debug!(error = status.message(), "leaving failed");
         }
+    }
+}
+
+/// Delays the next request if many ingesters leave together.
+async fn wait_for_turn(cluster: &Cluster) {
+    let members = cluster.members_of(Role::Ingester);
+    let leaving = members.filter(|member| member.state() == MemberState::Leaving);
+    let period = PERIOD_PER_LEAVER * leaving.count() as u32;
+    if period > PERIOD {
+        sleep(period).await;
     }
 }
