@@ -96,6 +96,23 @@ impl Evidence<'_> {
         samples.filter(|(_, up)| *up == 0.0).map(|(at, _)| *at)
     }
 
+    fn loses_incoming_packets(&self) -> bool {
+        matches!(
+            self.sickness.fault.illness,
+            Illness::Network(Paths::Incoming, Effect::Lossy(_))
+        )
+    }
+
+    /// Returns true if a query has missed data of the time shortly after `at`, which only the sick machine may have had.
+    fn has_hole_after(&self, at: i64) -> bool {
+        let soon = at..at + MAX_SENDING_DELAY;
+        let queries = self.record.queries.iter();
+        let mut problems = queries
+            .filter(|query| soon.contains(&query.began) && self.calm().contains(&query.began))
+            .filter_map(|query| query.problem.as_ref());
+        problems.any(|text| text.contains("are missing"))
+    }
+
     /// No acknowledged sample is lost, whichever querier has taken it and when.
     fn acknowledged_samples(&self) -> Verdict {
         let mut verdict = Verdict::new("acknowledged pushes", 10);
@@ -138,12 +155,7 @@ impl Evidence<'_> {
                 let is_loud = problem
                     .as_ref()
                     .map_or(*took > MAX_LATENCY, |text| text.contains("are missing"));
-                let lacks_lease = subject == "queries"
-                    && is_loud
-                    && matches!(
-                        self.sickness.fault.illness,
-                        Illness::Network(Paths::Incoming, Effect::Lossy(_))
-                    );
+                let lacks_lease = subject == "queries" && is_loud && self.loses_incoming_packets();
                 let problem = problem
                     .clone()
                     .or_else(|| (*took > MAX_LATENCY).then(|| format!("it took {took} ms")));
@@ -255,7 +267,10 @@ impl Evidence<'_> {
                 let arrival = self.record.receiver.arrival(series, at - slot..at + slot);
                 let is_late = arrival.is_none_or(|arrival| arrival > deadline);
                 let has_slow_reads = matches!(self.sickness.fault.illness, Illness::SlowReads(time) if time.as_secs() > 0);
-                let demand = Demand::Guaranteed.or_known(SLOW_READS_DELAY_SENDING, has_slow_reads);
+                let lacks_lease = self.loses_incoming_packets() && self.has_hole_after(*at);
+                let demand = Demand::Guaranteed
+                    .or_known(SLOW_READS_DELAY_SENDING, has_slow_reads)
+                    .or_known(LOSSY_LEADER_STAYS, lacks_lease);
                 verdict.judge_by(demand, is_late.then(|| { format!("the sample of {series:?} at {at} has reached the receiver at {arrival:?}"
                     )
                 }));
