@@ -4,6 +4,7 @@
 //! That is exact for floats with the times of their rows, in parts that do not overlap. Deletions, overlaps, explicit timestamps, histograms and
 //! damage need the merge of [`PinnedSelection::open`].
 mod blocks;
+mod head_scan;
 mod series;
 
 use model::{GroupKey, Millis, Series, TimeRange, Timestamp};
@@ -270,8 +271,13 @@ impl FloatReader<'_> {
             return None;
         }
 
+        let n_blocks = blocks.len();
         for listed in blocks.drain(..) {
-            let block = (self.block_reader).open(&listed, self.pinned.range, &mut self.series)?;
+            let block = (self.block_reader).open(
+                (&listed, n_blocks),
+                self.pinned.range,
+                &mut self.series,
+            )?;
             let id = listed.id.dictionary;
             let wanted =
                 SmallVec::<[u32; 8]>::from_iter(current.selection.get(&id).into_iter().flatten());

@@ -47,6 +47,8 @@ pub(crate) struct ListedBlock {
     /// The digest of a sealed block.
     pub(crate) digest: Option<u64>,
     is_striped: bool,
+    /// Whether the head has the columns.
+    pub(crate) is_inline: bool,
     /// If this is not kept, it is read again.
     pub(crate) head: Option<KeptHead>,
 }
@@ -97,6 +99,7 @@ impl ListedBlock {
         let is_small = is_striped || head.is_inline() || head.by_metric.is_some();
         Self {
             is_striped,
+            is_inline: head.is_inline(),
             family,
             id,
             slots: head.slots(),

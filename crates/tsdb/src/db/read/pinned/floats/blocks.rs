@@ -4,7 +4,7 @@ use std::fmt;
 use model::TimeRange;
 use store::{Borrowed, Store};
 
-use super::series::SeriesBuffers;
+use super::{head_scan::HeadScans, series::SeriesBuffers};
 use crate::{
     block::{ChainBuffers, Detail, FloatBlock, FloatColumn, PageId},
     db::state::{
@@ -15,11 +15,15 @@ use crate::{
     row::DictionaryId,
 };
 
+/// For fewer blocks of each group, a scan would mostly skip the others.
+const MIN_SCANNED_BLOCKS: usize = 4;
+
 /// What the blocks of a batch share. It reports no damage, since a group that it cannot read is read again by a merge.
 pub(super) struct BlockReader<'s> {
     store: &'s dyn Store,
     /// The last page of each volume, by its dictionary. The next groups mostly need the same one.
     pages: Vec<(DictionaryId, PageId, Borrowed<'s>)>,
+    pub(super) scans: HeadScans<'s>,
     buffers: ChainBuffers,
 }
 
@@ -34,20 +38,27 @@ impl<'s> BlockReader<'s> {
         Self {
             store,
             pages: Vec::new(),
+            scans: HeadScans::default(),
             buffers: ChainBuffers::default(),
         }
     }
 
-    /// Begins a part of `series` with the rows of `listed` in `range`. Returns `None` if that needs a merge.
+    /// Begins a part of `series` with the rows in `range` of `listed`, one of the `n_blocks` of its group. Returns `None` if that needs a merge.
     pub(super) fn open<'l>(
-        &self,
-        listed: &'l ListedBlock,
+        &mut self,
+        (listed, n_blocks): (&'l ListedBlock, usize),
         range: TimeRange,
         series: &mut SeriesBuffers,
     ) -> Option<FloatBlock<'l>> {
         series.add_part(|times| match &listed.head {
             Some(KeptHead::Decoded(head)) => FloatBlock::of(head, range, times),
             Some(KeptHead::Stored(head)) => FloatBlock::decode(head, range, times),
+            None if listed.is_inline
+                && n_blocks >= MIN_SCANNED_BLOCKS
+                && let Some(head) = self.scans.head(self.store, listed) =>
+            {
+                FloatBlock::decode(&head, range, times)
+            }
             None => {
                 let key = listed.id.key(HEAD).bytes();
                 let head = self.store.get_borrowed(&listed.family, &key).ok()??;
