@@ -8,7 +8,11 @@ use store::KeyRange;
 use super::{select::GroupSelection, store_reader::StoreReader};
 use crate::{
     codec::DecodeError,
-    db::state::{damage::unless_corrupt, tombstones::TombstoneSet},
+    db::state::{
+        damage::unless_corrupt,
+        families::day_lookups::{Instances, LabelSets},
+        tombstones::TombstoneSet,
+    },
     dictionary::{self, Dictionary},
     error::TsdbError,
     keys::{FamilyKind, Key, KeyParts},
@@ -148,9 +152,8 @@ impl StoreReader<'_> {
         labels: &mut SeriesLabels,
     ) -> Result<(), TsdbError> {
         if !labels.contains(id) {
-            labels
-                .by_dictionary
-                .insert(id, self.cached_labels(group, id, ordinals, range)?);
+            let sets = self.cached_labels(group, id, ordinals, range)?;
+            labels.by_dictionary.insert(id, sets.into_vec());
         }
         Ok(())
     }
@@ -162,16 +165,16 @@ impl StoreReader<'_> {
         id: DictionaryId,
         ordinals: &RoaringBitmap,
         range: TimeRange,
-    ) -> Result<Vec<InstanceHash>, TsdbError> {
+    ) -> Result<Instances, TsdbError> {
         let (cache, key) = (
             &self.db.families.day_lookups.instances,
-            (id, group, Box::from_iter(ordinals)),
+            (id, group, ordinals.iter().collect()),
         );
         if let Some(instances) = cache.get(&key) {
             return Ok(instances);
         }
         let all = self.cached_labels(group, id, ordinals, range)?;
-        let instances = Vec::from_iter(BTreeSet::from_iter(
+        let instances = Instances::from_iter(BTreeSet::from_iter(
             all.iter().map(|(_, labels)| InstanceHash::of(labels)),
         ));
         if all.len() as u64 == ordinals.len() {
@@ -187,15 +190,15 @@ impl StoreReader<'_> {
         id: DictionaryId,
         ordinals: &RoaringBitmap,
         range: TimeRange,
-    ) -> Result<Vec<(u32, Labels)>, TsdbError> {
+    ) -> Result<LabelSets, TsdbError> {
         let (cache, key) = (
             &self.db.families.day_lookups.labels,
-            (id, group, Box::from_iter(ordinals)),
+            (id, group, ordinals.iter().collect()),
         );
         if let Some(found) = cache.get(&key) {
             return Ok(found);
         }
-        let found = self.load_labels(group, id, ordinals, range)?;
+        let found = LabelSets::from_iter(self.load_labels(group, id, ordinals, range)?);
         if found.len() as u64 == ordinals.len() {
             cache.insert(key, found.clone());
         }

@@ -6,6 +6,7 @@ use model::{GroupKey, InstanceHash, Labels, Matcher, TimeRange};
 use parking_lot::RwLock;
 use quick_cache::{Weighter, sync::Cache};
 use roaring::RoaringBitmap;
+use smallvec::SmallVec;
 
 use super::{Families, slots_around};
 use crate::{
@@ -30,7 +31,10 @@ const OVERHEAD_BYTES: usize = 128;
 /// An index, its version before the look-up, the periods, and what was looked up.
 type Key = (IndexId, u64, Periods, String);
 /// Some ordinals of the dictionary of a group.
-type Ordinals = (DictionaryId, GroupKey, Box<[u32]>);
+type Ordinals = (DictionaryId, GroupKey, SmallVec<[u32; 4]>);
+/// The label sets of some series with their ordinals, and their distinct instances. A query may look up those of thousands of pods.
+pub(crate) type LabelSets = SmallVec<[(u32, Labels); 2]>;
+pub(crate) type Instances = SmallVec<[InstanceHash; 2]>;
 /// The first and the last period of two hours whose series count; `None` for all.
 pub(crate) type Periods = Option<(i64, i64)>;
 
@@ -46,9 +50,9 @@ pub(crate) struct DayLookups {
     /// All values of a label.
     values: Cache<Key, Arc<Vec<String>>, Bytes>,
     /// The label sets of some stored series, which never change.
-    pub(crate) labels: Cache<Ordinals, Vec<(u32, Labels)>, Bytes>,
+    pub(crate) labels: Cache<Ordinals, LabelSets, Bytes>,
     /// Their distinct instances, which take much less space.
-    pub(crate) instances: Cache<Ordinals, Vec<InstanceHash>, Bytes>,
+    pub(crate) instances: Cache<Ordinals, Instances, Bytes>,
     /// The digests of some columns in unsealed blocks, by a hash of the blocks and ordinals.
     pub(crate) digests: Cache<u128, Option<u64>>,
 }
@@ -85,15 +89,15 @@ impl Weighter<Key, Arc<Vec<String>>> for Bytes {
     }
 }
 
-impl Weighter<Ordinals, Vec<(u32, Labels)>> for Bytes {
-    fn weight(&self, (.., ordinals): &Ordinals, sets: &Vec<(u32, Labels)>) -> u64 {
+impl Weighter<Ordinals, LabelSets> for Bytes {
+    fn weight(&self, (.., ordinals): &Ordinals, sets: &LabelSets) -> u64 {
         let texts: usize = sets.iter().map(|(_, labels)| labels.n_bytes()).sum();
         (OVERHEAD_BYTES + size_of_val(&ordinals[..]) + size_of_val(&sets[..]) + texts) as u64
     }
 }
 
-impl Weighter<Ordinals, Vec<InstanceHash>> for Bytes {
-    fn weight(&self, (.., ordinals): &Ordinals, instances: &Vec<InstanceHash>) -> u64 {
+impl Weighter<Ordinals, Instances> for Bytes {
+    fn weight(&self, (.., ordinals): &Ordinals, instances: &Instances) -> u64 {
         (OVERHEAD_BYTES + size_of_val(&ordinals[..]) + size_of_val(&instances[..])) as u64
     }
 }
