@@ -149,25 +149,23 @@ impl PinnedSelection {
             return Ok(None);
         };
         // Indexes also list series that begin after the range or end before it. Their instances would keep other groups from being aggregated.
+        // The runs of rows tell that, too.
+        let has_runs = !key.is_pushed() && !options.without_content;
         if options.with_instances
+            && !has_runs
             && !self.intact(key, |reader| self.may_have_samples(key, group, reader))?
         {
             return Ok(None);
         }
-        let running = options
-            .with_running_digests
-            .then(|| self.running_digest(key));
-        let content = if options.without_content {
-            Some(GroupContent::Rows(Vec::new()))
-        } else if let Some(digest) = running.flatten() {
-            (digest != 0).then_some(GroupContent::RunningDigest(digest))
-        } else if !key.is_pushed() {
+        let content = if has_runs {
             let runs = self.intact(key, |reader| self.row_runs(key, group, reader))?;
-            // An ingester that has got the group just after the range would keep the earlier one from standing for it.
-            let reaches = options.with_instances
-                || runs.iter().any(|run| run.is_in_range)
-                || self.intact(key, |reader| self.may_have_samples(key, group, reader))?;
-            (reaches && !runs.is_empty()).then_some(GroupContent::Rows(runs))
+            (!runs.is_empty()).then_some(GroupContent::Rows(runs))
+        } else if options.without_content {
+            Some(GroupContent::Rows(Vec::new()))
+        } else if options.with_running_digests
+            && let Some(digest) = self.running_digest(key)
+        {
+            (digest != 0).then_some(GroupContent::RunningDigest(digest))
         } else if options.with_running_digests
             && let Some(digest) =
                 self.intact(key, |reader| self.stored_digest(key, &group.series, reader))?

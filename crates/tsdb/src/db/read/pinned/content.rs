@@ -1,5 +1,6 @@
 //! Identifies what a replica has of a group, mostly from the lists of its blocks.
 use model::{DynSort as _, GroupKey, RowHeader, RowRun, TimeRange};
+use smallvec::SmallVec;
 
 use super::{PinnedGroup, PinnedSelection};
 use crate::{
@@ -64,6 +65,9 @@ impl PinnedSelection {
     }
 
     /// Returns the best row of each slot of a scraped group that may have a sample in the range.
+    ///
+    /// Returns none if no part reaches into the range. Otherwise, an ingester that has got the group just after the range would keep the earlier
+    /// one from standing for it.
     pub(super) fn row_runs(
         &self,
         key: GroupKey,
@@ -94,10 +98,20 @@ impl PinnedSelection {
         );
         let times = range.union(TimeRange::at(slots.start()));
         let cursor = reader.cursor(key, RowRange::Times(times));
-        let in_head =
-            (group.head.as_ref()).map(|head| head.lock().visible_headers(range, &self.view));
-        let mut sources = Vec::from_iter(in_head.filter(|rows| !rows.is_empty()).map(Source::Head));
-        cursor.for_each_listed(&self.view, |block| sources.push(Source::Block(block)))?;
+        let (mut sources, mut reaches) = (SmallVec::<[Source; 4]>::new(), false);
+        if let Some(head) = &group.head {
+            let head = head.lock();
+            let rows = head.visible_headers(range, &self.view);
+            sources.extend((!rows.is_empty()).then_some(Source::Head(rows)));
+            reaches = head.may_reach(range);
+        }
+        cursor.for_each_listed(&self.view, |block| {
+            reaches |= block.bounds().overlaps(range);
+            sources.push(Source::Block(block));
+        })?;
+        if !reaches {
+            return Ok((Vec::new(), true));
+        }
         sources.dyn_sort_by_key(|source| source.slots().start());
 
         let (mut runs, mut is_whole, mut rest) = (Vec::new(), true, &sources[..]);
