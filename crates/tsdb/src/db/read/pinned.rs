@@ -149,7 +149,7 @@ impl PinnedSelection {
             return Ok(None);
         };
         // Indexes also list series that begin after the range or end before it. Their instances would keep other groups from being aggregated.
-        // The runs of rows tell that, too.
+        // `row_runs` makes this check itself.
         let has_runs = !key.is_pushed() && !options.without_content;
         if options.with_instances
             && !has_runs

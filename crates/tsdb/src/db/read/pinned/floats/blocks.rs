@@ -15,7 +15,7 @@ use crate::{
     row::DictionaryId,
 };
 
-/// For fewer blocks of each group, a scan would mostly skip the others.
+/// A group is scanned only if the query needs this many of its blocks. With fewer, a scan would mostly skip unwanted ones.
 const MIN_SCANNED_BLOCKS: usize = 4;
 
 /// What the blocks of a batch share. It reports no damage, since a group that it cannot read is read again by a merge.

@@ -1,4 +1,4 @@
-//! Reads the small blocks of neighbouring groups with one scan. Each look-up of its own would search all files of a day.
+//! Reads the small blocks of neighbouring groups with one scan. A `get` for each block would search all files of the day.
 use std::sync::Arc;
 
 use store::{KeyRange, Scan, Store};
@@ -11,12 +11,12 @@ use crate::{
     keys::DATA,
 };
 
-/// A scan ends before it would skip more heads, or any other entry, which may be large.
+/// The most unwanted heads that a scan skips to reach a block. It also ends at any entry that is not a head, since chunks may be large.
 const MAX_SKIPPED: usize = 32;
-/// After the first scan, another one begins for each so many heads that scans have found. So a query for few of the groups soon gives up.
+/// A further scan begins only if the earlier ones have found this many heads on average. Otherwise the query falls back to `get`.
 const HEADS_PER_SCAN: usize = 16;
 
-/// The scans of a batch, whose groups ascend.
+/// The open scans of a batch, one for each family. They only move forward, so they help if groups are read in the order of their keys.
 #[derive(Default)]
 pub(super) struct HeadScans<'s> {
     open: Vec<(Arc<str>, Scan<'s>)>,
@@ -25,9 +25,9 @@ pub(super) struct HeadScans<'s> {
 }
 
 impl<'s> HeadScans<'s> {
-    /// Returns the head of `block`, or `None` if it needs a look-up.
+    /// Returns the head of `block`, or `None` if the caller must `get` it from the store.
     ///
-    /// The head is as old as its scan, so it must have the columns: chunks may have been rewritten since.
+    /// `block` must be inline. A scan reads a snapshot, so its head might not match separate chunks that were rewritten later.
     pub(super) fn head(&mut self, store: &'s dyn Store, block: &ListedBlock) -> Option<Vec<u8>> {
         let key = block.id.key(HEAD).bytes();
         self.find(&block.family, &key).or_else(|| {
