@@ -3,6 +3,28 @@ use model::{Millis, NodeId, Timestamp, protocol::CLOCK_MARGIN};
 
 use crate::{Coverage, Peer, ShardSet, ShardTimes};
 
+/// How long pushes and shipped rows that are already under way may still be stored.
+const DRAIN_TIME: Millis = Millis::from_seconds(12);
+
+/// The time for which an ingester that was told to leave has had no shards and no targets.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Drain {
+    /// The epoch in which that time began, and its start.
+    began: Option<(u64, Timestamp)>,
+}
+
+impl Drain {
+    /// Records that the ingester is idle at `now` in `epoch`. Returns the time from which on it stores no new rows.
+    ///
+    /// The drain begins again with each epoch. A shard map that the ingester has missed may have given it shards, and writers may have used that map.
+    pub fn end(&mut self, epoch: u64, now: Timestamp) -> Timestamp {
+        self.began
+            .take_if(|(known, since)| *known != epoch || since.is_ahead_of(now));
+        let (_, since) = self.began.get_or_insert((epoch, now));
+        *since + DRAIN_TIME
+    }
+}
+
 /// The view of an ingester that was told to leave.
 #[derive(Clone, Debug)]
 pub struct Leave<'a> {
@@ -79,6 +101,15 @@ mod tests {
             watermark: at(1000),
             ..Coverage::default()
         }
+    }
+
+    #[test]
+    fn a_drain_begins_again_in_another_epoch_or_when_the_clock_is_set_back() {
+        let mut drain = Drain::default();
+        assert_eq!(drain.end(1, at(100_000)), at(112_000));
+        assert_eq!(drain.end(1, at(120_000)), at(112_000));
+        assert_eq!(drain.end(3, at(130_000)), at(142_000));
+        assert_eq!(drain.end(3, at(50_000)), at(62_000));
     }
 
     fn uncopied(own: &Coverage, others: &[Coverage]) -> ShardTimes {

@@ -29,7 +29,7 @@ pub use catch_up::{CatchUp, Check, Holdings, Peers};
 pub use codec::DecodeError;
 pub use handover::{Handovers, STALLED_AFTER};
 pub use held::{Beginning, Coverage, Lifetime};
-pub use leave::Leave;
+pub use leave::{Drain, Leave};
 pub use missing::{Arrivals, Missing, missing};
 pub use repair::{Peer, Repair, Transfer};
 pub use shard_set::ShardSet;

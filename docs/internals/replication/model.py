@@ -419,6 +419,8 @@ class Cluster:
             kept = {}
             for shard in range(N_SHARDS):
                 disk.remove(shard, ~until(disk.confirmed + 1))
+        if state.epoch != disk.epoch:
+            member.idle_since = None  # It may have taken pushes by a map that it has never seen.
         disk.epoch = state.epoch
         shards = {s for s in range(N_SHARDS) if member.number in {*state.owners[s], *state.receivers(s)}}
         targets = {t: first for t, first in self.targets.items() if self.removed.get(t, NEVER) > max(then, disk.confirmed)}

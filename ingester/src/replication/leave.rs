@@ -5,9 +5,9 @@
 use std::{sync::Arc, time::Duration};
 
 use cluster::{Cluster, Membership};
-use coverage::{Leave, ShardSet};
+use coverage::{Drain, Leave, ShardSet};
 use futures::FutureExt as _;
-use model::{Millis, NodeId, Timestamp};
+use model::{NodeId, Timestamp};
 use proto::v1::{LeaveRequest, MemberState, Role};
 use tokio::time::sleep;
 use tracing::debug;
@@ -19,8 +19,6 @@ use crate::storage::ticks;
 const PERIOD: Duration = Duration::from_secs(2);
 /// Each ingester that leaves gets this share of the time of those that stay. While these copy from dozens, their answers take up to a megabyte.
 const PERIOD_PER_LEAVER: Duration = Duration::from_millis(100);
-/// How long pushes and shipped rows that are already under way may still be stored.
-const DRAIN_TIME: Millis = Millis::from_seconds(12);
 
 /// Returns when this ingester was told to leave and has left, which it does not before `copied`.
 pub(crate) async fn until_left(
@@ -32,7 +30,7 @@ pub(crate) async fn until_left(
     let leaver = Leaver {
         replica,
         membership,
-        idle_since: None,
+        drain: Drain::default(),
         survey: Survey::of(ShardSet::ALL),
         exemplars: ExemplarHandover::default(),
     };
@@ -50,8 +48,7 @@ pub(crate) async fn until_left(
 struct Leaver {
     replica: Arc<Replica>,
     membership: Membership,
-    /// When its last shard and its last target had moved to others; `None` if it has any, or was not told to leave.
-    idle_since: Option<Timestamp>,
+    drain: Drain,
     exemplars: ExemplarHandover,
     survey: Survey,
 }
@@ -79,12 +76,11 @@ impl Leaver {
     async fn copied_until(&mut self, cluster: &Cluster) -> Option<Timestamp> {
         let (me, now) = (self.replica.node.id(), self.replica.node.now());
         if !self.is_idle(cluster, me) {
-            self.idle_since = None;
+            self.drain = Drain::default();
             self.exemplars = ExemplarHandover::default();
             return None;
         }
-        self.idle_since.take_if(|since| since.is_ahead_of(now));
-        let until = *self.idle_since.get_or_insert(now) + DRAIN_TIME;
+        let until = self.drain.end(cluster.epoch, now);
         if now < until {
             return None;
         }
