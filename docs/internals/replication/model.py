@@ -258,11 +258,15 @@ class Ingester:
         """The ticks for which nothing more is scraped or pushed here."""
         return until(END if MUTATION == "past-watermark" else (disk or self.disk).watermark + 1)
 
+    def vouched(self, disk=None):
+        """The settled ticks at which this ingester knew the current state. At later ones, it may take pushes that skip other members."""
+        disk = disk or self.disk
+        return self.settled(disk) & until(END if MUTATION == "trust-the-lonely" else disk.confirmed)
+
     def coverage(self, disk=None):
         """The ticks for which this ingester has everything. Others may rely on it for ever."""
         disk = disk or self.disk
-        known = self.settled(disk) & until(END if MUTATION == "trust-the-lonely" else disk.confirmed)
-        return [has & known for has in disk.has]
+        return [has & self.vouched(disk) for has in disk.has]
 
     def open_coverage(self, of_pushes):
         """The same for a query, which also counts what is on its way: for its pushed samples, or for its scraped rows."""
@@ -584,7 +588,7 @@ class Cluster:
         plans = []
         for peer in peers:
             has, heard = peer.coverage(), member.heard.get(peer.number, [0] * N_SHARDS)
-            for rank, offer in enumerate(([peer.settled() & ~h for h in heard], has)):
+            for rank, offer in enumerate(([peer.vouched() & ~h for h in heard], has)):
                 adds = {shard: ticks & offer[shard] for shard, ticks in wanted.items()}
                 plans.append((any(adds.values()), rank, sum(a.bit_count() for a in adds.values()), peer.number, adds))
         n_added, _, _, number, adds = max(plans, default=(0, 0, 0, 0, {}), key=lambda p: p[:4])
@@ -602,7 +606,7 @@ class Cluster:
             # Replicas compare first. What is equal does not travel, but the times of its arrival do.
             rows = {k: row for k, row in rows.items() if disk.rows.get(k) != row}
             equal = pushed.keys() & disk.pushed.keys()
-            export = rows, pushed, equal, peer.coverage(), peer.settled(), peer.disk.dropped
+            export = rows, pushed, equal, peer.coverage(), peer.vouched(), peer.disk.dropped
             self.later.setdefault(arrives, []).append(lambda: self.take(member, number, ticks, *export))
 
     def take(self, member, number, ticks, rows, pushed, equal, has, settled, dropped):
