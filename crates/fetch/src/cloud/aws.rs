@@ -272,3 +272,56 @@ impl CryptoProvider for Host {
         array(hmac::sign(&hmac::Key::new(hmac::HMAC_SHA256, key), input))
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use config::Secret;
+    use tokio::sync::mpsc;
+
+    use super::*;
+
+    /// Passes on the parameters of each request, and refuses it.
+    #[derive(Debug)]
+    struct RecordingSts(mpsc::UnboundedSender<String>);
+
+    impl HttpSend for RecordingSts {
+        async fn http_send(
+            &self,
+            request: http::Request<Bytes>,
+        ) -> Result<http::Response<Bytes>, Error> {
+            let query = request.uri().query().unwrap_or_default();
+            let body = String::from_utf8_lossy(request.body());
+            self.0.send(format!("{query}&{body}")).unwrap();
+            let refusal = http::Response::builder().status(403);
+            Ok(refusal.body(Bytes::new()).unwrap())
+        }
+    }
+
+    #[tokio::test]
+    async fn a_role_is_assumed_with_its_session_name_and_tags() {
+        let auth = AwsAuth {
+            region: "eu-north-1".to_owned(),
+            access_key: "k".to_owned(),
+            secret_key: Secret::new("s".to_owned()),
+            role_arn: "arn:aws:iam::123456789012:role/r".to_owned(),
+            session_name: "me+you@shop".to_owned(),
+            tags: [("cost center".to_owned(), "a=b+c".to_owned())].into(),
+            ..AwsAuth::default()
+        };
+        let issuers = Issuers::new(&Default::default(), &runtime::Components::system());
+        let (sender, mut requests) = mpsc::unbounded_channel();
+        let mut signer = AwsSigner::new(auth, issuers);
+        signer.context = signer.context.with_http_send(RecordingSts(sender));
+
+        let error = signer.keys().await.err().unwrap();
+        let sent = requests.try_recv().expect(&error);
+        let sent = Vec::from_iter(url::form_urlencoded::parse(sent.as_bytes()));
+        for (name, value) in [
+            ("RoleSessionName", "me+you@shop"),
+            ("Tags.member.1.Key", "cost center"),
+            ("Tags.member.1.Value", "a=b+c"),
+        ] {
+            assert!(sent.contains(&(name.into(), value.into())), "{sent:?}");
+        }
+    }
+}
