@@ -50,14 +50,11 @@ pub enum TelemetryError {
     /// The log level is invalid.
     #[error("invalid log level {0:?}: use debug, info, warn or error")]
     Level(String),
-    /// The trace exporter cannot be built.
-    #[error("set up trace export to {endpoint:?}")]
-    Otlp {
-        /// The address of the collector.
-        endpoint: String,
-        /// The cause.
-        source: opentelemetry_otlp::ExporterBuildError,
-    },
+    /// The trace exporter cannot be built. The reason lacks the address, which may contain a password or a token.
+    #[error(
+        "cannot send traces to --tracing.otlp-endpoint, which must be an address such as http://collector:4317: {0}"
+    )]
+    Otlp(String),
     /// Telemetry was already set up in this process.
     #[error("set the subscriber")]
     Twice(#[from] tracing::subscriber::SetGlobalDefaultError),
@@ -126,12 +123,23 @@ fn provider(endpoint: &str, resource: Resource) -> Result<SdkTracerProvider, Tel
         .with_tonic()
         .with_endpoint(endpoint)
         .build()
-        .map_err(|source| TelemetryError::Otlp {
-            endpoint: endpoint.to_owned(),
-            source,
-        })?;
+        .map_err(|cause| TelemetryError::Otlp(cause.to_string().replace(endpoint, "***")))?;
     Ok(SdkTracerProvider::builder()
         .with_batch_exporter(exporter)
         .with_resource(resource)
         .build())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_invalid_endpoint_is_not_repeated_in_its_error() {
+        let endpoint = "http://user:hunter2@col lector:4317/?token=hunter2";
+        let error = provider(endpoint, Resource::builder_empty().build()).unwrap_err();
+        let message = crate::Chain(&error).to_string();
+        assert!(message.contains("invalid uri character"), "{message}");
+        assert!(!message.contains("hunter2"), "{message}");
+    }
 }
