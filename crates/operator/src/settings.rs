@@ -46,7 +46,7 @@ pub struct Settings {
     namespace: String,
     selections: BTreeMap<Kind, Selection>,
     manifest: Value,
-    /// The manifest with the values of its variables.
+    /// A copy of `manifest` in which each `$(NAME)` of the [`EXPANDED`] fields is replaced.
     expanded: Value,
     /// The variables of the reloader.
     variables: Variables,

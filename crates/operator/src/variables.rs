@@ -1,7 +1,8 @@
 //! The variables of the operator's pods. Its reloader expands `$(NAME)` in the whole configuration, and Prometheus expands
 //! `${NAME}` in external labels.
 //!
-//! They have the values of the first pod of the first shard, so that the series at a receiver continue.
+//! Pleiades gives the variables the values that they had in the first pod of the first shard. External labels then stay the same
+//! after a migration, and the series at a receiver of remote write continue.
 //!
 //! Source: `pkg/operator/config_reloader.go` in the Prometheus Operator, and `pkg/reloader` in Thanos.
 use std::collections::{BTreeMap, BTreeSet};
@@ -30,7 +31,7 @@ impl Variables {
         let numbers = SHARDS.into_iter().chain(["STATEFULSET_ORDINAL_NUMBER"]);
         let mut values = Vec::from_iter(numbers.map(|name| (name, "0")));
         values.extend([("POD_NAME", pod.as_str()), ("HOSTNAME", pod.as_str())]);
-        // No pod is created, so a malformed list is no error.
+        // Pleiades runs none of these containers, so it skips a malformed list instead of refusing the manifest.
         let containers = manifest.get("spec").get("containers").items();
         for one in containers.unwrap_or_default() {
             if text(&one, "name") == Some(container) {
