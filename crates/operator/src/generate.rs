@@ -76,7 +76,8 @@ pub fn references(settings: &Settings, objects: &Objects) -> BTreeSet<Reference>
 }
 
 /// Generates configuration from the selected objects. Each object is validated on its own, and an invalid one is
-/// replaced by its last valid version, if that is still valid. `values` contains the values of [`references`]; some may be missing. Rules are checked in `context`, and external labels may use its environment.
+/// replaced by its last valid version, if that is still valid. `values` contains the values of [`references`]; some may be missing.
+/// Rules are checked in `context`, whose environment is that of the discoverers.
 pub fn generate(
     settings: &Settings,
     objects: &Objects,
@@ -92,7 +93,8 @@ pub fn generate(
             let name = format!("{GENERATED_RULES}{name}");
             generated.files.insert(name, text);
         } else {
-            all_jobs.extend(checked_jobs(settings, object, objects.names, &lookup)?);
+            let jobs = checked_jobs(settings, object, objects.names, &lookup, context)?;
+            all_jobs.extend(jobs);
         }
         sources.insert(object);
         Ok(())
@@ -168,14 +170,21 @@ fn file_text(file: &Value) -> String {
     serde_json::to_string_pretty(file).expect("a tree of values can be written")
 }
 
-/// Returns the jobs of an object if they form a valid configuration.
+/// Returns the jobs of an object if they form a valid configuration, and use only what its namespace may use.
 fn checked_jobs(
     settings: &Settings,
     object: &Object<'_>,
     names: NameValidation,
     lookup: &ValueLookup<'_>,
+    context: &ParseContext<'_>,
 ) -> Result<Vec<Map<String, Value>>> {
     let jobs = jobs(settings, object, lookup)?;
+    if object.kind == Kind::ScrapeConfig && object.namespace != settings.namespace() {
+        for job in &jobs {
+            scrape_config::reject_privileges(&object.spec(), job, context)?;
+        }
+    }
+
     let scheme = match names {
         NameValidation::Utf8 => "utf8",
         NameValidation::Legacy => "legacy",

@@ -1,4 +1,5 @@
 //! ScrapeConfigs, which become one scrape job each, with service discovery of their own.
+use config::ParseContext;
 use serde_json::{Map, Value, json};
 
 use crate::{
@@ -65,17 +66,20 @@ pub(crate) fn jobs(builder: &JobBuilder<'_>) -> Result<Vec<Map<String, Value>>> 
     job.put("relabel_configs", rules);
     builder.limits(&mut job)?;
     builder.metric_relabeling(&mut job, &spec.get("metricRelabelings"))?;
-    // This check needs the values of secrets. It comes last, so that all references are recorded before it can fail.
-    if object.namespace != builder.settings.namespace() {
-        reject_privileges(spec, &job)?;
-    }
     Ok(vec![job])
 }
 
-/// Rejects a job that would use the cloud identity of the discoverers, or their socket of a swarm.
+/// Rejects a `job` that would use credentials of the discoverers, or their socket of a swarm. `spec` is that of its ScrapeConfig.
 ///
-/// Its author could list all machines of the account, and take the credentials with `proxyUrl` and `tlsConfig`.
-fn reject_privileges(spec: &Field<'_>, job: &Map<String, Value>) -> Result<()> {
+/// Whoever writes the ScrapeConfig could otherwise receive these credentials at a server or proxy of their own.
+pub(crate) fn reject_privileges(
+    spec: &Field<'_>,
+    job: &Map<String, Value>,
+    context: &ParseContext<'_>,
+) -> Result<()> {
+    let is_set = |name: &str| (context.variable)(name).is_some_and(|value| !value.is_empty());
+    let has_consul_token = is_set("CONSUL_HTTP_TOKEN") || is_set("CONSUL_HTTP_TOKEN_FILE");
+
     for (name, written) in MECHANISMS {
         let sections = job.get(written).and_then(Value::as_array);
         let fields = spec.get(name).items()?;
@@ -89,6 +93,9 @@ fn reject_privileges(spec: &Field<'_>, job: &Map<String, Value>) -> Result<()> {
                 }
                 "azureSDConfigs" if !matches!(text("authentication_method"), "" | "OAuth") => {
                     "with another authenticationMethod than OAuth, it uses the cloud identity"
+                }
+                "consulSDConfigs" if has_consul_token && text("token").is_empty() => {
+                    "without a token in tokenRef, it uses the Consul token"
                 }
                 "gceSDConfigs" => "it uses the cloud identity",
                 "dockerSwarmSDConfigs" if text("host").starts_with("unix:") => "it uses a socket",

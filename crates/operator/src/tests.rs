@@ -44,18 +44,21 @@ fn objects(texts: &[&str]) -> Objects {
 
 /// Generates configuration from manifests. Every referenced key has the value `secret`.
 pub(crate) fn generate_from(settings: &Settings, texts: &[&str]) -> Generated {
+    generate_in(settings, texts, &config::ParseContext::default())
+}
+
+fn generate_in(
+    settings: &Settings,
+    texts: &[&str],
+    context: &config::ParseContext<'_>,
+) -> Generated {
     let objects = objects(texts);
     let values = references(settings, &objects);
     let values = values
         .into_iter()
         .map(|r| (r, "secret".to_owned()))
         .collect();
-    generate(
-        settings,
-        &objects,
-        &values,
-        &config::ParseContext::default(),
-    )
+    generate(settings, &objects, &values, context)
 }
 
 pub(crate) fn jobs(generated: &Generated) -> Vec<Value> {

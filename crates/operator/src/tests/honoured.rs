@@ -1,7 +1,7 @@
 //! The effect of less common fields.
 use serde_json::{Value, json};
 
-use super::{generate_from, jobs, settings};
+use super::{generate_from, generate_in, jobs, settings};
 
 /// Generates the only job of the object `text`, with `spec` as additional fields of the `Prometheus` object.
 fn job(spec: &str, text: &str) -> Value {
@@ -403,6 +403,33 @@ fn only_the_namespace_of_the_prometheus_object_has_the_privileges_of_the_discove
         azureSDConfigs: [{subscriptionID: s, tenantID: t, clientID: c, clientSecret: {name: s, key: c}}], \
         dockerSwarmSDConfigs: [{host: 'http://d', role: Nodes}]";
     assert_eq!(rejection("", &scrape_config("shop", own)), "");
+}
+
+#[test]
+fn only_the_namespace_of_the_prometheus_object_has_the_consul_token_of_the_discoverers() {
+    let rejected = |variable: &str, namespace: &str, fields: &str| {
+        let context = config::ParseContext {
+            variable: &|name| (name == variable).then(|| "value".to_owned()),
+            ..config::ParseContext::default()
+        };
+        let spec = format!("consulSDConfigs: [{{server: 'consul:8500', {fields}}}]");
+        let generated = generate_in(&settings(""), &[&scrape_config(namespace, &spec)], &context);
+        String::from_iter(generated.rejected.into_iter().map(|object| object.reason))
+    };
+
+    for variable in ["CONSUL_HTTP_TOKEN", "CONSUL_HTTP_TOKEN_FILE"] {
+        let reason = rejected(variable, "shop", "");
+        assert!(
+            reason.contains("consulSDConfigs[0]: without a token in tokenRef"),
+            "{reason}"
+        );
+        assert_eq!(
+            rejected(variable, "shop", "tokenRef: {name: s, key: t}"),
+            ""
+        );
+        assert_eq!(rejected(variable, "monitoring", ""), "");
+    }
+    assert_eq!(rejected("OTHER", "shop", ""), "");
 }
 
 #[test]
