@@ -5,6 +5,7 @@
 //!         └─ on the reactor ──────────────────────┘   └─ off it ──────┘
 //! ```
 pub(crate) mod activity;
+mod answer;
 mod asker;
 mod cached;
 pub(crate) mod evaluate;
@@ -13,6 +14,7 @@ pub(crate) mod history;
 pub(crate) mod log;
 mod pieces;
 mod queue;
+mod request;
 mod select;
 mod shape;
 mod waiting_room;
@@ -25,10 +27,10 @@ use std::{
 };
 
 use cluster::Cluster;
-use model::{Labels, Matcher, Millis, Steps};
+use model::{Matcher, Millis};
 use parking_lot::Mutex;
-use promql::{EvalError, ParseError, Plan, QueryOptions, ResultOrder, SampleCounts, ast::Expr};
-use runtime::{Components, MemoryShare, Panicked, RequestMemory, catch_panic};
+use promql::{EvalError, ParseError, Plan, QueryOptions, ResultOrder, ast::Expr};
+use runtime::{Components, MemoryShare, RequestMemory, catch_panic};
 use tokio::{sync::watch, time::Instant};
 use tracing::Instrument as _;
 
@@ -38,135 +40,21 @@ use self::{
     queue::{Place, Queue},
 };
 pub(crate) use self::{
+    answer::{Answer, Costs, QueryError},
     asker::{Asker, Lane},
     queue::TeamPlaces,
+    request::{Completeness, Query},
     waiting_room::WaitingRoom,
 };
 use crate::{
-    QuerySettings, Strategy,
+    QuerySettings,
     cache::Cache,
     configuration::Configuration,
     metrics::{ByOutcome, ByTeam, Metrics, Outcome},
-    read::{DataState, ReadError, Reader, UnreadArchive, explain::Explanation},
+    read::Reader,
     read_counts::{ReadCounts, is_search},
     visible::Visible,
 };
-
-/// A PromQL query.
-#[derive(Clone, Debug)]
-pub(crate) struct Query {
-    /// The text.
-    pub(crate) text: String,
-    /// The evaluation times.
-    pub(crate) steps: Steps,
-    /// A timeout below the configured one.
-    pub(crate) timeout: Option<Duration>,
-    /// A lookback delta in place of the configured one.
-    pub(crate) lookback_delta: Option<Millis>,
-    /// Whether to count the samples of each step, if that is enabled.
-    pub(crate) per_step_stats: bool,
-    /// Whether the answer has an explanation.
-    pub(crate) is_explained: bool,
-    /// The first strategy to try, unless the configured one is a later one.
-    pub(crate) strategy: Strategy,
-    /// Whether steps may come from the cache.
-    pub(crate) may_use_cache: bool,
-    /// Whether the result is sorted by labels, unless its operators give it an order.
-    pub(crate) is_ordered: bool,
-    /// The series that a replay of rules has recorded.
-    pub(crate) overlay: Option<rules::replay::Overlay>,
-    /// Whether missing data is an error.
-    pub(crate) completeness: Completeness,
-}
-
-/// What happens if no replica of a shard answers.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Completeness {
-    /// The result has a warning.
-    Warn,
-    /// The query fails: rules must not act on incomplete data.
-    Required,
-    /// The answer names the series that are complete, so that a rule can act on those.
-    Described,
-}
-
-/// The result of a query.
-#[derive(Debug)]
-pub(crate) struct Answer {
-    /// The value.
-    pub(crate) value: promql::QueryValue,
-    /// Problems with the result, such as missing data.
-    pub(crate) warnings: Vec<String>,
-    /// Hints that the query may not do what its author expects.
-    pub(crate) infos: Vec<String>,
-    /// The resources it took.
-    pub(crate) costs: Costs,
-    /// Counts the memory of the value until it is dropped.
-    pub(crate) memory: Arc<RequestMemory>,
-    /// How it was computed, if the query asks for that.
-    pub(crate) explanation: Option<Explanation>,
-    /// With [`Completeness::Described`], if data is missing: the selected series of which none is.
-    pub(crate) complete_series: Option<Vec<Labels>>,
-    /// The subject of one of the warnings, which the pieces of a range query share.
-    unread_archive: Option<UnreadArchive>,
-    /// Whether no data is missing.
-    pub(crate) is_complete: bool,
-    /// Whether a later answer may have data that this one lacks.
-    awaits_data: bool,
-    /// The state of the data that was read, if the result is worth caching.
-    sources: Option<DataState>,
-}
-
-/// The resources that a query took.
-#[derive(Clone, Debug)]
-pub(crate) struct Costs {
-    /// The time in the queue.
-    pub(crate) queued: Duration,
-    /// The time to fetch data from the ingesters.
-    pub(crate) fetching: Duration,
-    /// The time to merge and evaluate the data.
-    pub(crate) evaluating: Duration,
-    /// The number of samples.
-    pub(crate) samples: SampleCounts,
-    /// The steps that `samples` may count separately.
-    pub(crate) steps: Steps,
-}
-
-/// Why a query failed.
-#[derive(Debug, thiserror::Error)]
-pub(crate) enum QueryError {
-    /// The query does not parse.
-    #[error(transparent)]
-    Parse(#[from] ParseError),
-    /// The evaluation failed.
-    #[error(transparent)]
-    Eval(#[from] EvalError),
-    /// Parsing, reading or evaluating has met a bug.
-    #[error(transparent)]
-    Panicked(#[from] Panicked),
-    /// The query reached its timeout in the given phase.
-    #[error("query timed out in {0}")]
-    Timeout(&'static str),
-    /// The waiting room is full, and the caller takes the most of it.
-    #[error(
-        "more queries are waiting than --web.max-connections and --query.max-total-memory allow, and this client has the most; send fewer at once, or add queriers"
-    )]
-    QueueFull,
-    /// Ingesters that are needed did not answer.
-    #[error("{0}")]
-    Unavailable(String),
-}
-
-impl From<ReadError> for QueryError {
-    fn from(error: ReadError) -> Self {
-        match error {
-            ReadError::TooManySamples => Self::Eval(EvalError::TooManySamples),
-            ReadError::TooMuchMemory => Self::Eval(EvalError::TooMuchMemory),
-            ReadError::Timeout => Self::Timeout(EVALUATION),
-            other => Self::Unavailable(other.to_string()),
-        }
-    }
-}
 
 /// The memory that is reserved per byte of a text, for the syntax trees of queries and regular expressions.
 pub(crate) const MEMORY_PER_BYTE: usize = 256;

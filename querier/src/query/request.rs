@@ -1,0 +1,44 @@
+//! What a caller asks of the engine.
+use std::time::Duration;
+
+use model::{Millis, Steps};
+
+use crate::Strategy;
+
+/// A PromQL query.
+#[derive(Clone, Debug)]
+pub(crate) struct Query {
+    /// The text.
+    pub(crate) text: String,
+    /// The evaluation times.
+    pub(crate) steps: Steps,
+    /// A timeout below the configured one.
+    pub(crate) timeout: Option<Duration>,
+    /// A lookback delta in place of the configured one.
+    pub(crate) lookback_delta: Option<Millis>,
+    /// Whether to count the samples of each step, if that is enabled.
+    pub(crate) per_step_stats: bool,
+    /// Whether the answer has an explanation.
+    pub(crate) is_explained: bool,
+    /// The first strategy to try, unless the configured one is a later one.
+    pub(crate) strategy: Strategy,
+    /// Whether steps may come from the cache.
+    pub(crate) may_use_cache: bool,
+    /// Whether the result is sorted by labels, unless its operators give it an order.
+    pub(crate) is_ordered: bool,
+    /// The series that a replay of rules has recorded.
+    pub(crate) overlay: Option<rules::replay::Overlay>,
+    /// Whether missing data is an error.
+    pub(crate) completeness: Completeness,
+}
+
+/// What happens if no replica of a shard answers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Completeness {
+    /// The result has a warning.
+    Warn,
+    /// The query fails: rules must not act on incomplete data.
+    Required,
+    /// The answer names the series that are complete, so that a rule can act on those.
+    Described,
+}
