@@ -5,11 +5,14 @@ use crate::{Error, decode::Decode, yaml::Node};
 
 /// The least important level that is logged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[allow(missing_docs, reason = "each is the level of its name")]
 pub enum LogLevel {
+    /// Also the details for finding a fault.
     Debug,
+    /// Also the events of normal operation. This is the default.
     Info,
+    /// Errors and warnings.
     Warn,
+    /// Only errors.
     Error,
 }
 
