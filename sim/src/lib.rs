@@ -61,7 +61,7 @@ pub use self::{
     gray::{GRAY_FAULTS, GrayFault, LOSSY_FAULTS, run_gray},
     sending::{SENDING_SCENARIOS, run_sending},
     teams::run_teams,
-    wide::run_wide,
+    wide::{WideLoad, run_wide},
 };
 pub use check::Verdict;
 pub use known::{KNOWN_FAULTS, KnownFault};

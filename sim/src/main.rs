@@ -3,7 +3,7 @@
 
 use std::{env, process::ExitCode};
 
-use sim::{GRAY_FAULTS, LOSSY_FAULTS, Outcome, SCENARIOS, SENDING_SCENARIOS, Scenario};
+use sim::{GRAY_FAULTS, LOSSY_FAULTS, Outcome, SCENARIOS, SENDING_SCENARIOS, Scenario, WideLoad};
 
 /// Returns `None` if no kind of run and no scenario has that `name`.
 fn simulate(seed: u64, name: Option<&str>) -> Option<Outcome> {
@@ -16,6 +16,7 @@ fn simulate(seed: u64, name: Option<&str>) -> Option<Outcome> {
         None => sim::run(seed, None),
         Some("archive") => sim::run_archive(seed),
         Some("gray") => sim::run_gray(seed, None),
+        Some("hanging-targets") => sim::run_wide(seed, 5, WideLoad::HangingTargets),
         Some("sending") => sim::run_sending(seed, None),
         Some("teams") => sim::run_teams(seed),
         Some(kind @ ("wide" | "wide-sending")) => {
@@ -24,7 +25,11 @@ fn simulate(seed: u64, name: Option<&str>) -> Option<Outcome> {
                 .parse()
                 .ok()
                 .filter(|n| (4..=200).contains(n))?;
-            sim::run_wide(seed, n_ingesters, kind == "wide-sending")
+            let load = match kind {
+                "wide" => WideLoad::Plain,
+                _ => WideLoad::Sending,
+            };
+            sim::run_wide(seed, n_ingesters, load)
         }
         Some(_) => match named(SENDING_SCENARIOS) {
             Some(scenario) => sim::run_sending(seed, Some(scenario)),
@@ -48,7 +53,7 @@ fn main() -> ExitCode {
                     .map(|fault| fault.name),
             )
             .collect();
-        println!("usage: sim SEED [archive | gray | sending | teams | SCENARIO]");
+        println!("usage: sim SEED [archive | gray | hanging-targets | sending | teams | SCENARIO]");
         println!("       sim SEED (wide | wide-sending) INGESTERS, from 4 to 200");
         println!("scenarios: {}", names.join(" "));
         return ExitCode::from(2);

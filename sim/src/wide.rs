@@ -9,8 +9,8 @@ use std::time::Duration;
 use tracing::info;
 use tracing_subscriber::layer::SubscriberExt as _;
 
-use self::budgets::Phase;
 pub(crate) use self::world::World;
+use self::{budgets::Phase, world::DEVICE_TIMEOUT};
 use crate::{
     Outcome, Verdict,
     cluster::{Cluster, N_INGESTERS, Workload},
@@ -26,22 +26,35 @@ const TIMEOUT_SECONDS: u64 = 120;
 const N_RESTARTS: usize = 4;
 /// The time in which repair ends and idle connections close.
 const SETTLING_SECONDS: u64 = 30;
+/// How long an ingester may need to become ready beyond the timeout of a target that hangs: for joining, its handover and its repair.
+const START_TIME: Duration = Duration::from_secs(25);
 
-/// Runs all phases with `n_ingesters`, or only those that differ if the cluster `sends` by remote write. Odd seeds have zones.
-pub fn run_wide(seed: u64, n_ingesters: usize, sends: bool) -> Outcome {
+/// What a cluster does besides scraping healthy targets, and serving pushes and queries.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WideLoad {
+    /// Nothing else.
+    Plain,
+    /// It sends all samples by remote write.
+    Sending,
+    /// It scrapes devices that never answer. The time until ingesters are ready is judged in place of the budgets.
+    HangingTargets,
+}
+
+/// Runs the phases with `n_ingesters` in which the `load` makes a difference. Odd seeds have zones.
+pub fn run_wide(seed: u64, n_ingesters: usize, load: WideLoad) -> Outcome {
     use Phase::{Outage, Rollout, ScaleIn, ScaleOut, Sending, SendingStart, Start, Steady};
 
-    let phases: &[Phase] = if sends {
-        &[SendingStart, Sending]
-    } else {
-        &[
+    let phases: &[Phase] = match load {
+        WideLoad::Plain => &[
             Start, Steady, Rollout, Outage, ScaleIn, ScaleOut, Steady, ScaleIn,
-        ]
+        ],
+        WideLoad::Sending => &[SendingStart, Sending],
+        WideLoad::HangingTargets => &[Start, Rollout, Outage, ScaleIn, ScaleOut],
     };
     let trace = Trace::default();
     let subscriber = tracing_subscriber::registry().with(trace.clone());
     let ended = tracing::subscriber::with_default(subscriber, || {
-        let (user, world) = (User::default(), World::new(sends));
+        let (user, world) = (User::default(), World::new(load));
         let cluster = Cluster::start(
             seed,
             seed % 2 == 1,
@@ -55,6 +68,7 @@ pub fn run_wide(seed: u64, n_ingesters: usize, sends: bool) -> Outcome {
             user,
             world,
             n_ingesters,
+            readiness: Verdict::new("starts", phases.len()),
         }
         .run(phases, &trace)
     });
@@ -72,6 +86,7 @@ struct Run {
     user: User,
     world: World,
     n_ingesters: usize,
+    readiness: Verdict,
 }
 
 impl Run {
@@ -94,7 +109,10 @@ impl Run {
             .verdicts
             .take()
             .expect("they have come")?;
-        verdicts.push(budgets);
+        verdicts.push(match self.world.load {
+            WideLoad::Plain | WideLoad::Sending => budgets,
+            WideLoad::HangingTargets => self.readiness,
+        });
         Ok(verdicts)
     }
 
@@ -156,11 +174,21 @@ impl Run {
             run.user.with(|seen| seen.ready_at > since)
         })?;
         self.user.with(|seen| seen.orders.probe_readiness = false);
+
+        let took = self.cluster.now() - since;
+        let is_late = took > DEVICE_TIMEOUT + START_TIME;
+        self.readiness
+            .judge(is_late.then(|| format!("{hosts:?} became ready after {took:?}")));
         Ok(())
     }
 
     fn until(&mut self, what: &str, holds: impl Fn(&Self) -> bool) -> Result<(), String> {
-        for _ in 0..TIMEOUT_SECONDS {
+        // A leaver scrapes a moved target once more, and then waits for the watermarks of the others.
+        let for_targets = match self.world.load {
+            WideLoad::Plain | WideLoad::Sending => 0,
+            WideLoad::HangingTargets => 2 * DEVICE_TIMEOUT.as_secs(),
+        };
+        for _ in 0..TIMEOUT_SECONDS + for_targets {
             self.wait(1)?;
             if holds(self) {
                 return Ok(());

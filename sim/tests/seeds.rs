@@ -316,6 +316,17 @@ fn many_ingesters_keep_to_their_budgets() {
 }
 
 #[test]
+fn a_target_that_hangs_delays_a_start_by_one_timeout_at_most() {
+    let runs = Vec::from_iter(
+        Plan::from_env()
+            .seeds(2)
+            .map(|seed| format!("{seed} hanging-targets")),
+    );
+    let (failures, _) = simulate_all(runs.into_iter());
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+#[test]
 fn each_known_fault_still_shows() {
     let mut failures = Vec::new();
     for fault in KNOWN_FAULTS {

@@ -356,6 +356,7 @@ mod tests {
         peers.answered.push(Peer {
             node: NodeId(2),
             coverage: whole.clone(),
+            confirmed: Timestamp::default(),
             is_staying: true,
             zone: String::new(),
         });

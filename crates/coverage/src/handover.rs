@@ -33,21 +33,23 @@ impl Handovers {
     /// Removes and returns the shards for which no push by an older state can succeed any more.
     ///
     /// `peers` have answered, out of the `n_others` ingesters that were members at `asked_at`. Each of them knows the state as of
-    /// its watermark. That suffices if it receives every push of a shard, or if all others know the state, too.
+    /// [`Peer::confirmed`]. That suffices if it receives every push of a shard, or if all others know the state, too. Watermarks do not
+    /// matter, since a target that hangs holds them back for its whole timeout.
     pub fn finish(&mut self, peers: &[Peer], n_others: usize, asked_at: Timestamp) -> ShardSet {
-        let coverages = peers.iter().map(|peer| &peer.coverage);
         // An ingester whose clock is behind would claim the slots that the others scrape now.
-        let coverages = coverages.filter(|coverage| !coverage.watermark.is_ahead_of(asked_at));
+        let peers = peers
+            .iter()
+            .filter(|peer| !peer.confirmed.is_ahead_of(asked_at));
         let mut finished = ShardSet::EMPTY;
-        if coverages.clone().count() == n_others {
-            let watermarks = coverages.clone().map(|coverage| coverage.watermark);
-            finished = self.0.at(watermarks.fold(asked_at, Timestamp::min));
+        if peers.clone().count() == n_others {
+            let confirmed = peers.clone().map(|peer| peer.confirmed);
+            finished = self.0.at(confirmed.fold(asked_at, Timestamp::min));
         }
-        for coverage in coverages {
+        for peer in peers {
             let known = self
                 .0
-                .within(Timestamp::MIN..coverage.watermark + Millis::new(1));
-            finished = finished.union(&known.intersection(&coverage.rows).shards());
+                .within(Timestamp::MIN..peer.confirmed + Millis::new(1));
+            finished = finished.union(&known.intersection(&peer.coverage.rows).shards());
         }
         self.cancel(&finished);
         finished
@@ -65,16 +67,17 @@ mod tests {
         Timestamp::from_millis(seconds * 1000)
     }
 
-    /// Returns a replica of `shard`.
-    fn peer(shard: u16, watermark: i64) -> Peer {
+    /// Returns a replica of `shard`, whose watermark is held back by a target that hangs.
+    fn peer(shard: u16, confirmed: i64) -> Peer {
         Peer {
             zone: String::new(),
             node: NodeId(shard.into()),
             coverage: Coverage {
                 rows: ShardTimes::of(Shard(shard).into(), at(0)..Timestamp::MAX),
-                watermark: at(watermark),
+                watermark: at(0),
                 ..Coverage::default()
             },
+            confirmed: at(confirmed),
             is_staying: true,
         }
     }

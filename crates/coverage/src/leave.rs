@@ -117,6 +117,7 @@ mod tests {
             zone: String::new(),
             node: NodeId(node),
             coverage: coverage.clone(),
+            confirmed: Timestamp::default(),
             is_staying: node < 4,
         });
         let leave = Leave {

@@ -19,6 +19,8 @@ pub struct Peer {
     pub node: NodeId,
     /// What it has.
     pub coverage: Coverage,
+    /// The last time at which it knew the current state of the cluster.
+    pub confirmed: Timestamp,
     /// Whether it will keep what it has. A member that leaves does not count as a copy.
     pub is_staying: bool,
     /// Its topology zone, or empty.
@@ -277,6 +279,7 @@ mod tests {
             zone: String::new(),
             node: *node,
             coverage: coverage.clone(),
+            confirmed: Timestamp::default(),
             is_staying: *node != LEAVING,
         };
         let others = cluster.iter().filter(|(node, _)| **node != me);
@@ -298,6 +301,7 @@ mod tests {
                     rows: rows.clone(),
                     ..own.clone()
                 },
+                confirmed: Timestamp::default(),
                 is_staying: true,
                 zone: zone.to_owned(),
             });

@@ -166,6 +166,12 @@ impl Tracker {
         self.known
     }
 
+    /// Returns the last time at which the ingester knew the current state of the cluster. It ends at the last tick, which saves the
+    /// version of that state. Unlike the watermark, it does not wait for scrapes.
+    pub fn confirmed(&self) -> Timestamp {
+        self.known.confirmed.min(self.last_tick)
+    }
+
     /// Returns the gained shards that are not covered yet, each with the time since it was gained.
     pub fn handovers(&self) -> ShardTimes {
         self.handovers.pairs().clone()

@@ -121,6 +121,7 @@ mod tests {
                 },
                 ..own.clone()
             },
+            confirmed: Timestamp::default(),
             is_staying: true,
             zone: String::new(),
         };
@@ -176,6 +177,7 @@ mod tests {
                 },
                 ..Coverage::default()
             },
+            confirmed: Timestamp::default(),
             is_staying: true,
             zone: String::new(),
         };

@@ -13,7 +13,7 @@ A set of (shard, time) is a list with one integer for each shard, whose bit t st
     P2  after healing, the answers without any one member have the same slots, and no more warnings
     P3  when a member leaves, others have all that it had, also of imported history
     P4  when all is well, there are no warnings and no transfers; with one failure, there are no warnings, even if the leader changes
-        and targets come and go meanwhile
+        and targets come and go meanwhile; a handover waits only until the peers know the state, however slowly targets answer
     P5  when all members are well, a target gets one request for each slot, however slowly it answers; with one failure, every slot
         has a request that reaches the target, and takeovers do not wait until the end of the slot
     P6  a sample that conflicts with an acknowledged one is not stored, if a running ingester has that one or covers the time since
@@ -36,6 +36,7 @@ MUTATIONS = {
     "away-exact": "the hole ends when the lease is renewed, though writers learn that later",
     "gain-at-once": "`rows` has a gained shard at once, though writers learn of the new receiver later",
     "timed-handover": "a handover ends after a lease, though writers and old receivers may be cut off together for longer",
+    "handover-after-scrapes": "a handover waits for the watermarks of the peers, which one slow target holds back",
     "forget-version": "a restarted ingester accepts pushes by any state until it hears the discoverers",
     "end-late": "`rows` has a shard that moved away until the ingester learns of it, though writers may know earlier",
     "skip-maps": "a member that has missed a shard map assumes that its shards stayed",
@@ -98,6 +99,7 @@ LAG = 2  # a role that hears the discoverers knows their state after so long
 SPREAD = 6  # so long a push takes at most to reach all receivers, by their clocks
 GRID = 2  # the coverage of a shard that moves away ends at a multiple of this time
 WIDEN = LEASE + LAG + 2 * SKEW  # a member with a lease knows of a change after so long
+HANDOVER = LAG + 2 * SKEW  # when all is well, a handover ends after so long
 RECENT = INTERVAL + 4  # rows of so long ago may still be on their way
 NEW = 2 * WIDEN  # a target that a replica learns of within this time begins, for queries, when the replica knows it
 AGE = 20  # pushed samples may be so old when they are sent first
@@ -257,6 +259,10 @@ class Ingester:
     def settled(self, disk=None):
         """The ticks for which nothing more is scraped or pushed here."""
         return until(END if MUTATION == "past-watermark" else (disk or self.disk).watermark + 1)
+
+    def confirmed(self):
+        """The last tick at which this ingester knew the current state. Unlike the watermark, it waits for no scrape."""
+        return min(self.disk.confirmed, self.disk.watermark if MUTATION == "handover-after-scrapes" else self.last_tick)
 
     def vouched(self, disk=None):
         """The settled ticks at which this ingester knew the current state. At later ones, it may take pushes that skip other members."""
@@ -507,12 +513,14 @@ class Cluster:
         clock = self.now + member.skew
         for shard, since in list(member.handovers.items()):
             peers = self.reachable(member)
-            informed = {peer.number for peer in peers if min(peer.disk.confirmed, peer.disk.watermark) > since}
-            has_witness = any(peer.coverage()[shard] >> since + 1 for peer in peers)
+            informed = {peer.number for peer in peers if peer.confirmed() > since}
+            has_witness = any(peer.disk.has[shard] & span(since + 1, peer.confirmed()) for peer in peers)
             is_timed_out = MUTATION == "timed-handover" and clock >= since + WIDEN
             if has_witness or member.state.current() <= {member.number, *informed} or is_timed_out:
                 member.shards[shard] = clock + SPREAD
                 del member.handovers[shard]
+            elif clock > since + HANDOVER and self.schedule["events"] in ([], JOINS):
+                raise Violation(f"P4: all is well, and yet the handover of shard {shard} to {member.number} has not ended")
 
     def take_turn(self, member, target, slot):
         """Scrapes a due slot unless its row has arrived, or a member that comes first may still make it."""
@@ -1061,6 +1069,7 @@ THEMES = (
     *("shrink join scale_in", "move kill", "broken cut", "history scale_in cut"),
     *("typo lose kill", "ahead pause kill", "shutdown deaf", "sick", "sick kill leaderless"),
 )
+JOINS = [(at, "join", 0, 0) for at in (20, 40, 60, 80)]  # all is well, and each handover ends before the next one begins
 # Schedules that random ones rarely hit. Every tenth seed runs one of them with three members and two replicas.
 SCENARIOS = (
     [(20, "blind", 0, 60)],
@@ -1075,6 +1084,7 @@ SCENARIOS = (
     [(20, "lonely", 0, 20), (35, "stale", 0, 80), *((60, what, n, t) for n in (1, 2) for what, t in (("kill", 2), ("lonely", 50)))],
     [(20, "lonely", 0, 11), *((20, "target", 0, 0),) * 6, (30, "remove", 0, 0)],
     [*((20, "target", 0, 0),) * 6, (50, "lonely", 0, 20), (51, "join", 0, 0), (56, "remove", 0, 0)],
+    JOINS,
 )
 
 

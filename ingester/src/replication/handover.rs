@@ -1,13 +1,16 @@
 //! Asks the other ingesters whether writers can still skip this one for shards that it has gained. See [`coverage::Handovers`].
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use coverage::{Coverage, Peers, STALLED_AFTER, ShardTimes};
+use coverage::{Peers, STALLED_AFTER, ShardTimes};
 use model::{Millis, NodeId};
 use proto::v1::Member;
 use tokio::time::sleep;
 use tracing::warn;
 
-use super::{Replica, peers::Survey};
+use super::{
+    Replica,
+    peers::{Answer, Survey},
+};
 
 /// The time between two requests for the coverage of the other ingesters.
 const PERIOD: Duration = Duration::from_secs(1);
@@ -75,12 +78,12 @@ async fn finish(replica: &Replica, pending: &ShardTimes, survey: &mut Survey) {
         return;
     }
     // A member that has known the state once rejects older ones for good.
-    let may_tell_more = |last: &Coverage| {
-        pending.at(last.watermark) != shards
-            || last.watermark.is_ahead_of(asked_at)
-            || !last.rows.is_empty()
+    let may_tell_more = |last: &Answer| {
+        pending.at(last.confirmed) != shards
+            || last.confirmed.is_ahead_of(asked_at)
+            || !last.coverage.rows.is_empty()
     };
-    let is_asked = |member: &Member, last: Option<&Coverage>| {
+    let is_asked = |member: &Member, last: Option<&Answer>| {
         !is_replica(member) && last.is_none_or(may_tell_more)
     };
     open(&survey.ask(node, &cluster, is_asked).await);

@@ -18,16 +18,19 @@ const MAX_IDLE: Duration = Duration::from_secs(16);
 /// In a large cluster, it gets this time for each ingester, so that it outlasts a slow round of calls to all of them.
 const MAX_IDLE_PER_INGESTER: Duration = Duration::from_millis(600);
 
-/// The last answers of the other ingesters about some shards. An ingester whose coverage has not changed sends only its watermark again.
+/// The last answers of the other ingesters about some shards. An ingester whose coverage has not changed sends only the times that advance.
 #[derive(Default)]
 pub(super) struct Survey {
     shards: ShardSet,
     answers: BTreeMap<NodeId, Answer>,
 }
 
-struct Answer {
+/// What one ingester has answered.
+pub(super) struct Answer {
     version: u64,
-    coverage: Coverage,
+    pub(super) coverage: Coverage,
+    /// See [`Peer::confirmed`].
+    pub(super) confirmed: Timestamp,
 }
 
 /// Asks all other ingesters of `cluster` for their whole coverage.
@@ -59,7 +62,7 @@ impl Survey {
         &mut self,
         node: &Node,
         cluster: &Cluster,
-        is_asked: impl Fn(&v1::Member, Option<&Coverage>) -> bool,
+        is_asked: impl Fn(&v1::Member, Option<&Answer>) -> bool,
     ) -> Peers {
         let me = node.id();
         let others = Vec::from_iter(
@@ -77,7 +80,7 @@ impl Survey {
         let (mut calls, mut answers) = (Vec::new(), Vec::new());
         for &member in &others {
             let last = known.remove(&NodeId(member.node));
-            if is_asked(member, last.as_ref().map(|last| &last.coverage)) {
+            if is_asked(member, last.as_ref()) {
                 let call = async move { (member, ask_one(node, member, shards, last).await) };
                 calls.push((NodeId(member.node), call));
             } else {
@@ -105,6 +108,7 @@ impl Survey {
             peers.answered.push(Peer {
                 node: NodeId(member.node),
                 coverage: answer.coverage.clone(),
+                confirmed: answer.confirmed,
                 zone: member.zone.clone(),
                 is_staying: member.state() != v1::MemberState::Leaving,
             });
@@ -141,6 +145,8 @@ async fn ask_one(
     };
     Some(Answer {
         version: answer.version,
+        // Earlier releases send only the watermark, which never passes the confirmed time.
+        confirmed: Timestamp::from_millis(answer.confirmed_millis).max(coverage.watermark),
         coverage,
     })
 }

@@ -5,7 +5,7 @@
 use std::{sync::Arc, time::Duration};
 
 use cluster::Cluster;
-use coverage::{CatchUp, Check, Coverage, Holdings, Peers, ShardSet, ShardTimes, Transfer};
+use coverage::{CatchUp, Check, Holdings, Peers, ShardSet, ShardTimes, Transfer};
 use hashring::ShardMap;
 use model::{NodeId, Shard, Timestamp};
 use proto::v1;
@@ -16,7 +16,7 @@ use tracing::{info, warn};
 use super::{
     Replica,
     damage::DamageTracker,
-    peers::Survey,
+    peers::{Answer, Survey},
     transfer::{self, TransferResult},
 };
 use crate::{node::Node, storage::ticks};
@@ -272,8 +272,8 @@ async fn ask(
     holdings: &Holdings<'_>,
 ) -> Peers {
     let lacking = holdings.lacking();
-    let has_rows = |last: Option<&Coverage>| {
-        last.is_some_and(|last| !last.rows.intersection(&lacking).is_empty())
+    let has_rows = |last: Option<&Answer>| {
+        last.is_some_and(|last| !last.coverage.rows.intersection(&lacking).is_empty())
     };
     let holders = survey.ask(node, cluster, |_, last| has_rows(last)).await;
     if holdings.wants_nothing(&holders) {

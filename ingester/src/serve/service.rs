@@ -279,12 +279,15 @@ impl Ingester for Service {
     ) -> Result<Response<v1::CoverageResponse>, Status> {
         let request = request.into_inner();
         let mut tracker = self.0.storage.coverage();
-        let (version, coverage) = match request.version {
-            0 => tracker.current(self.0.node.now()),
+        let ((version, coverage), confirmed) = match request.version {
+            0 => (tracker.current(self.0.node.now()), tracker.confirmed()),
             version => {
                 let coverage = tracker.version(version);
                 let unknown = || Status::not_found("the coverage has changed since");
-                (version, coverage.ok_or_else(unknown)?)
+                (
+                    (version, coverage.ok_or_else(unknown)?),
+                    Timestamp::default(),
+                )
             }
         };
         drop(tracker);
@@ -301,6 +304,7 @@ impl Ingester for Service {
             version,
             coverage: message,
             watermark_millis: coverage.watermark.as_millis(),
+            confirmed_millis: confirmed.as_millis(),
         }))
     }
 }

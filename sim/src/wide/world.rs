@@ -13,7 +13,7 @@ use serde_json::json;
 use tokio::time::{Instant, sleep};
 
 use crate::{
-    Verdict,
+    Verdict, WideLoad,
     client::{Answer, Client},
     cluster::EPOCH,
     exporter::response,
@@ -29,12 +29,15 @@ const INTERVAL: i64 = 15_000;
 /// The pause between two pushes, and between two queries.
 const PAUSE: Duration = Duration::from_secs(3);
 /// The number of targets that were scraped lately, and have a history. It reaches back through all phases.
-const QUERY: &str = "count(count_over_time(up[20s]) and max_over_time(up[1h]))";
+const QUERY: &str = "count(count_over_time(up{job='pods'}[20s]) and max_over_time(up[1h]))";
+const N_DEVICES: usize = 40;
+/// The interval and the timeout of the devices in `wide/devices.yml`.
+pub(super) const DEVICE_TIMEOUT: Duration = Duration::from_secs(45);
 
 /// Clones share the state.
 #[derive(Clone)]
 pub(crate) struct World {
-    sends: bool,
+    pub(super) load: WideLoad,
     state: Arc<Mutex<State>>,
 }
 
@@ -53,18 +56,18 @@ pub(super) struct State {
 type Attempt = (i64, Option<String>);
 
 impl World {
-    pub(super) fn new(sends: bool) -> Self {
+    pub(super) fn new(load: WideLoad) -> Self {
         Self {
-            sends,
+            load,
             state: Arc::default(),
         }
     }
 
     pub(crate) const fn config_file(&self) -> &'static str {
-        if self.sends {
-            "wide/sending.yml"
-        } else {
-            "wide/prometheus.yml"
+        match self.load {
+            WideLoad::Plain => "wide/prometheus.yml",
+            WideLoad::Sending => "wide/sending.yml",
+            WideLoad::HangingTargets => "wide/devices.yml",
         }
     }
 
@@ -85,7 +88,9 @@ impl World {
         let (pushes, queries) = tokio::join!(biased; self.repeat(started, |at| push(client, at)), self.repeat(started, |at| query(client, at)));
 
         let end = millis(started.elapsed());
-        let stored = client.query("{__name__=~'up|pushed'}", (0, end)).await;
+        let stored = client
+            .query("{__name__=~'up|pushed', job!='devices'}", (0, end))
+            .await;
         let verdicts = stored.map(|stored| {
             let state = self.state();
             let mut all = vec![
@@ -93,7 +98,7 @@ impl World {
                 state.attempts("queries", &queries),
                 state.series(&stored, &pushes, end),
             ];
-            all.extend(self.sends.then(|| state.sent(&stored, end)));
+            all.extend((self.load == WideLoad::Sending).then(|| state.sent(&stored, end)));
             all
         });
         self.state().verdicts = Some(verdicts);
@@ -122,7 +127,9 @@ impl World {
                 let own = own.clone();
                 async move {
                     Ok::<_, Infallible>(match request.uri().path() {
-                        "/targets" => response("application/json", targets()),
+                        "/targets" => response("application/json", targets(N_TARGETS)),
+                        "/devices" => response("application/json", targets(N_DEVICES)),
+                        "/hang" => std::future::pending().await,
                         "/write" => {
                             own.receive(request)
                                 .await
@@ -154,13 +161,13 @@ impl World {
     }
 }
 
-fn targets() -> String {
+fn targets(count: usize) -> String {
     let group = |n: usize| {
         let labels =
             json!({"instance": n.to_string(), "__zone__": format!("zone-{}", n % N_ZONES)});
         json!({"targets": ["exporter:9100"], "labels": labels})
     };
-    serde_json::Value::from_iter((0..N_TARGETS).map(group)).to_string()
+    serde_json::Value::from_iter((0..count).map(group)).to_string()
 }
 
 async fn push(client: Client<'_>, at: i64) -> Result<(), String> {

@@ -320,6 +320,7 @@ fn thousands_of_holes_stay_small_and_are_repaired_in_few_transfers() {
     let peers = [crate::Peer {
         node: model::NodeId(2),
         coverage,
+        confirmed: Timestamp::default(),
         is_staying: true,
         zone: String::new(),
     }];

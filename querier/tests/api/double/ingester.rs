@@ -399,6 +399,7 @@ impl Ingester for Double {
         };
         Ok(Response::new(v1::CoverageResponse {
             watermark_millis: 0,
+            confirmed_millis: 0,
             version: request.into_inner().version,
             coverage: Some((&coverage).into()),
         }))
