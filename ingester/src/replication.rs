@@ -16,6 +16,7 @@ mod peers;
 mod repair;
 pub(crate) mod scrub;
 pub(crate) mod ship;
+pub(crate) mod successes;
 mod transfer;
 
 use std::sync::{Arc, atomic::AtomicU64};

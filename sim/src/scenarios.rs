@@ -261,6 +261,12 @@ pub const SCENARIOS: &[Scenario] = &[
         at(18, Leave),
         during(28, 55, Ingester(0), Partition(Scope::Ingesters)),
     ]),
+    // Those that stay cover slots with failures, for which only the leaver has successes.
+    scenario("leave-with-successes", &[
+        during(18, 30, Ingester(0), Partition(Scope::Targets)),
+        during(18, 30, Ingester(1), Partition(Scope::Targets)),
+        at(40, Leave),
+    ]),
     scenario("leave-after-import", &[
         during(18, 20, Ingester(2), OfflineImport),
         at(20, Leave),

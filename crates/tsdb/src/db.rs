@@ -40,8 +40,9 @@ pub use self::{
         archiving::NumberedSpan, arrivals::Arrival, horizon::DelayedDeletion, turns::OpenTransfer,
     },
     transfer::{
-        export::Export, graft::Grafter, history::RejectedHistory, inventory::InventoryEntry,
-        receive::TransferOutcome, repair::DamagedRange, sealed_part::SealedPart,
+        export::Export, failures::FailedSlots, graft::Grafter, history::RejectedHistory,
+        inventory::InventoryEntry, receive::TransferOutcome, repair::DamagedRange,
+        sealed_part::SealedPart,
     },
     upkeep::{
         days::StoredDay,

@@ -11,7 +11,7 @@ A set of (shard, time) is a list with one integer for each shard, whose bit t st
     P1  an answer lacks no durable row and no acknowledged sample, or it carries a warning for that shard and time; a
         deleted sample does not come back; a counter does not fall from one slot to the next
     P2  after healing, the answers without any one member have the same slots, and no more warnings
-    P3  when a member leaves, others have all that it had, also of imported history
+    P3  when a member leaves, others have all that it had, also of imported history, and no failure in place of one of its successes
     P4  when all is well, there are no warnings and no transfers; with one failure, there are no warnings, even if the leader changes
         and targets come and go meanwhile; a handover waits only until the peers know the state, however slowly targets answer
     P5  when all members are well, a target gets one request for each slot, however slowly it answers; with one failure, every slot
@@ -58,6 +58,7 @@ MUTATIONS = {
     "forget-the-lost": "nobody remembers that a disk was lost",
     "leave-unchecked": "a member leaves by an old state",
     "leave-early": "a member leaves when one other has what it had",
+    "leave-with-successes": "a member leaves although those that cover a slot have only a failure for it",
     "leave-with-history": "a member leaves before it has pushed the history that was imported into its stopped disk",
     "history-stays": "history that was imported into a stopped disk is left to repair",
     "ready-at-once": "a restarted member is ready before it has copied what it missed",
@@ -208,6 +209,9 @@ class Disk:
     def copy(self):
         sets = {name: list(getattr(self, name)) for name in ("has", "lost", "missed_slots", "late_targets")}
         return replace(self, rows=dict(self.rows), pushed=dict(self.pushed), **sets)
+
+    def has_success(self, key: tuple[int, ...]) -> bool:
+        return key in self.rows and bool(self.rows[key][0])
 
     def remove(self, shard, ticks):
         """Records a hole in which anything may be missing."""
@@ -648,6 +652,15 @@ class Cluster:
             else:
                 pushes.setdefault(key)
 
+    def give_successes(self, member: Ingester, other: Ingester) -> bool:
+        """Replaces the failures of `other`, since coverage does not tell them from successes. Returns whether none is left."""
+        keys = [key for key in other.disk.rows if member.disk.has_success(key) and not other.synced.has_success(key)]
+        if keys and other.full_until <= self.now:
+            for key in keys:
+                other.store(key, member.disk.rows[key])
+            self.sync(other)
+        return not keys or other.full_until <= self.now
+
     def leave(self, member):
         """Ends a member once enough others have what it had."""
         state = member.state
@@ -660,6 +673,8 @@ class Cluster:
             have = [other.coverage(other.synced)[shard] | other.synced.lost[shard] for other in others]
             if until(member.idle_since + 1) & ~at_least(enough, have):
                 return
+        if MUTATION != "leave-with-successes" and not all(self.give_successes(member, other) for other in others):
+            return
         if state.version != self.state.version and MUTATION != "leave-unchecked":
             return  # Raft refuses what was decided on an older state: the cluster may have been scaled up again.
         self.sync(member)
@@ -668,7 +683,8 @@ class Cluster:
         others = [m.synced for m in self.members.values() if m is not member]
         history = {key for key in self.history if key[2][0] == member.number}
         for key in {*member.synced.rows, *member.synced.pushed} & (self.durable | self.acked.keys() | history):
-            n_copies = sum(key in disk.rows or key in disk.pushed for disk in others)
+            needs_success = member.synced.has_success(key)
+            n_copies = sum(disk.has_success(key) if needs_success else key in disk.rows or key in disk.pushed for disk in others)
             # A failed attempt may have left a sample here that was acknowledged later, while a replica was away. Repair adds its copies.
             is_leftover = key not in history and self.acked.get(key, 0) > member.idle_since
             if n_copies < (1 if is_leftover else min(state.rf, len(state.active()))) and key[1] > self.state.lost_at and key[1] >= self.dropped:
@@ -1085,6 +1101,7 @@ SCENARIOS = (
     [(20, "lonely", 0, 11), *((20, "target", 0, 0),) * 6, (30, "remove", 0, 0)],
     [*((20, "target", 0, 0),) * 6, (50, "lonely", 0, 20), (51, "join", 0, 0), (56, "remove", 0, 0)],
     JOINS,
+    [*((20, what, n, 30) for what in ("blocked", "cut") for n in (0, 1)), (70, "scale_in", 2, 0)],
 )
 
 

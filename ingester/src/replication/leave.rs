@@ -12,7 +12,7 @@ use proto::v1::{LeaveRequest, MemberState, Role};
 use tokio::time::sleep;
 use tracing::debug;
 
-use super::{Replica, exemplars::ExemplarHandover, peers::Survey};
+use super::{Replica, exemplars::ExemplarHandover, peers::Survey, successes::SuccessHandover};
 use crate::storage::ticks;
 
 /// How often others are asked for what they have. Within this time they save what they reported.
@@ -32,6 +32,7 @@ pub(crate) async fn until_left(
         membership,
         drain: Drain::default(),
         survey: Survey::of(ShardSet::ALL),
+        successes: SuccessHandover::default(),
         exemplars: ExemplarHandover::default(),
     };
     let has_left = async {
@@ -49,6 +50,7 @@ struct Leaver {
     replica: Arc<Replica>,
     membership: Membership,
     drain: Drain,
+    successes: SuccessHandover,
     exemplars: ExemplarHandover,
     survey: Survey,
 }
@@ -77,6 +79,7 @@ impl Leaver {
         let (me, now) = (self.replica.node.id(), self.replica.node.now());
         if !self.is_idle(cluster, me) {
             self.drain = Drain::default();
+            self.successes = SuccessHandover::default();
             self.exemplars = ExemplarHandover::default();
             return None;
         }
@@ -105,8 +108,13 @@ impl Leaver {
         if let Some((range, shards)) = uncopied.pieces().next_back() {
             debug!(start = %range.start, end = %range.end, n_shards = shards.len(), "others lack rows of this ingester");
             wait_for_turn(cluster).await;
+            return None;
         }
-        uncopied.is_empty().then(|| leave.ended())
+
+        let handover = self
+            .successes
+            .finish(&self.replica, cluster, &peers.answered, until);
+        handover.await.then(|| leave.ended())
     }
 
     /// Returns true if this ingester was told to leave, and others store all new rows.

@@ -13,11 +13,19 @@ use tsdb::Tsdb;
 use super::{service::Service, time_range};
 use crate::{
     error::status,
-    replication::{exemplar_repair, exemplars, last_page, last_rows, ship},
+    replication::{exemplar_repair, exemplars, last_page, last_rows, ship, successes},
 };
 
 /// How often a call checks the targets that it waits for.
 const POLL: Duration = Duration::from_millis(20);
+
+impl Service {
+    /// Returns the member with the number that a request names as its own.
+    fn caller(&self, node: u32) -> Result<v1::Member, Status> {
+        let caller = self.0.node.cluster.borrow().member(NodeId(node)).cloned();
+        caller.ok_or_else(|| Status::unavailable("the caller is no known member"))
+    }
+}
 
 #[tonic::async_trait]
 impl Scrapes for Service {
@@ -111,12 +119,41 @@ impl Scrapes for Service {
     ) -> Result<Response<v1::CopyRowsResponse>, Status> {
         cluster::check_role(&request, Role::Ingester)?;
         let v1::CopyRowsRequest { group, slots, node } = request.into_inner();
-        let caller = self.0.node.cluster.borrow().member(NodeId(node)).cloned();
-        let caller = caller.ok_or_else(|| Status::unavailable("the caller is no known member"))?;
         last_rows::take(
             &self.0.replica,
-            &caller,
+            &self.caller(node)?,
             GroupKey(group),
+            time_range(slots)?,
+        )
+        .await?;
+        Ok(Response::new(v1::CopyRowsResponse {}))
+    }
+
+    async fn failures(
+        &self,
+        request: Request<v1::FailuresRequest>,
+    ) -> Result<Response<v1::FailuresResponse>, Status> {
+        cluster::check_role(&request, Role::Ingester)?;
+        let v1::FailuresRequest { groups, slots } = request.into_inner();
+        let failures = successes::own_failures(&self.0.replica, groups, time_range(slots)?);
+        failures.await.map(Response::new)
+    }
+
+    async fn copy_shards(
+        &self,
+        request: Request<v1::CopyShardsRequest>,
+    ) -> Result<Response<v1::CopyRowsResponse>, Status> {
+        cluster::check_role(&request, Role::Ingester)?;
+        let v1::CopyShardsRequest {
+            shards,
+            slots,
+            node,
+        } = request.into_inner();
+        let shards = ShardSet::decode(&shards).map_err(WireError::from)?;
+        successes::take(
+            &self.0.replica,
+            &self.caller(node)?,
+            shards,
             time_range(slots)?,
         )
         .await?;
