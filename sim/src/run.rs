@@ -511,7 +511,7 @@ impl Run {
                 host,
                 from: self.cluster.now(),
                 to: Duration::MAX,
-                is_loss: true,
+                is_loss: false,
             });
             self.cluster.remove(host);
         }
