@@ -143,6 +143,8 @@ fn as_table(state: &v1::ClusterState, rows: &[MemberRow<'_>], n_short: usize) ->
     };
     let cells = |row: &MemberRow<'_>| {
         let (member, load) = (row.member, &row.load);
+        // An ingester that has just started counts all shards of the cluster as lacking.
+        let n_lacking = load.n_lacking_shards.min(row.n_shards as u64);
         [
             member.node.to_string(),
             member.id.clone(),
@@ -152,7 +154,7 @@ fn as_table(state: &v1::ClusterState, rows: &[MemberRow<'_>], n_short: usize) ->
             percent(row.n_shards as u64, total as u64),
             load.n_targets.to_string(),
             load.n_series.to_string(),
-            percent(load.n_lacking_shards, row.n_shards as u64),
+            percent(n_lacking, row.n_shards as u64),
             member.http.clone(),
         ]
     };
@@ -182,16 +184,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_ingester_without_shards_lacks_no_share_of_them() {
-        let row = MemberRow {
-            member: &v1::Member::default(),
-            n_shards: 0,
-            load: v1::MemberLoad {
-                n_lacking_shards: 65_536,
-                ..v1::MemberLoad::default()
-            },
-        };
-        let table = as_table(&v1::ClusterState::default(), &[row], 0);
-        assert!(!table.contains('%'), "{table}");
+    fn an_ingester_lacks_at_most_the_shards_that_it_has() {
+        for (n_shards, n_full_shares) in [(0, 0), (43_690, 2)] {
+            let row = MemberRow {
+                member: &v1::Member::default(),
+                n_shards,
+                load: v1::MemberLoad {
+                    n_lacking_shards: 65_536,
+                    ..v1::MemberLoad::default()
+                },
+            };
+            let table = as_table(&v1::ClusterState::default(), &[row], 0);
+            let counts = ["%", "100.0 %"].map(|text| table.matches(text).count());
+            assert_eq!(counts, [n_full_shares; 2], "{table}");
+        }
     }
 }
