@@ -43,9 +43,15 @@ impl Missing {
         };
         let (first, _) = pairs.pieces().next()?;
         let until = pairs.pieces().map(|(time, _)| time.end).max()?;
+        // A hole before the range matters, too, since samples may be pushed early.
+        let since = if until <= range.start() {
+            first.start
+        } else {
+            first.start.clamp(range.start(), range.end())
+        };
         Some(Self {
             n_shards: pairs.shards().len(),
-            since: first.start.clamp(range.start(), range.end()),
+            since,
             until: (until <= range.end()).then_some(until),
             is_lost,
         })
@@ -158,6 +164,17 @@ mod tests {
     use crate::testing::{at, cluster_of, range};
 
     const HOUR: i64 = 3_600_000;
+
+    #[test]
+    fn a_hole_before_the_range_is_named_with_its_own_times() {
+        let lost = coverage::Missing {
+            lost: ShardTimes::of(ShardSet::ALL, at(HOUR)..at(HOUR + 10_000)),
+            ..coverage::Missing::default()
+        };
+        let later = Missing::of(&lost, range(HOUR + 60_000, 2 * HOUR)).unwrap();
+        let times = "since 1970-01-01T01:00:00Z until 1970-01-01T01:00:10Z";
+        assert!(later.to_string().ends_with(times), "{later}");
+    }
 
     #[test]
     fn a_cluster_without_any_ingester_has_no_complete_answer() {
