@@ -5,14 +5,17 @@
 //!
 //! **But an ingester that has seen series of a group end knows better than one that has not.** That one was down, has stood in for a
 //! while, or has reported before the staleness markers came.
+//!
+//! **The counts of other ingesters are as outdated as the own series change fast.** A sender that catches up replaces minutes of series
+//! between two heartbeats. So each pushed series that has just ended here is taken to have ended for one of theirs, too.
 use std::collections::{BTreeMap, HashSet};
 
 use model::{Fingerprint, GroupKey, SeriesId};
 use tsdb::SeriesCount;
 
 /// A new replica of a pushed group may admit other series than those of the old one, which then has both, and so reports more room.
-/// That ends at this multiple of the limit.
-const MAX_FACTOR_OF_MOVES: u64 = 2;
+/// That ends at this multiple of the limit, and so does the doubt about the counts of other ingesters.
+const MAX_FACTOR: u64 = 2;
 /// By this many answers, the leader has the reports of all replicas about a new series.
 const N_ANSWERS_UNTIL_HEARD: usize = 3;
 
@@ -50,8 +53,12 @@ pub(super) struct Account {
     admitted: HashSet<Fingerprint>,
     /// The numbers of the pushed series that were admitted after each of the last answers of the leader, the newest first.
     unheard: [BTreeMap<GroupKey, u64>; N_ANSWERS_UNTIL_HEARD],
+    /// The numbers of the pushed series that have ended in the same times.
+    n_ended: [u64; N_ANSWERS_UNTIL_HEARD],
     heard: Heard,
     total: u64,
+    /// The part of `total` that only other ingesters have.
+    n_foreign: u64,
 }
 
 impl Account {
@@ -77,6 +84,8 @@ impl Account {
     }
 
     pub(super) fn set_heard(&mut self, heard: Heard) {
+        self.n_ended.rotate_right(1);
+        self.n_ended[0] = 0;
         self.unheard.rotate_right(1);
         let now_heard = std::mem::take(&mut self.unheard[0]);
         if self.heard != heard || !now_heard.is_empty() {
@@ -87,14 +96,18 @@ impl Account {
 
     /// Returns true if a team with `limit` has room for `demand` in `group`.
     pub(super) fn has_room(&self, group: GroupKey, demand: Demand, limit: u64) -> bool {
-        let room = limit.saturating_sub(self.total);
         match demand {
-            Demand::Row(n_series) => n_series <= self.counted(group).saturating_add(room),
+            Demand::Row(n_series) => {
+                let room = limit.saturating_sub(self.total);
+                n_series <= self.counted(group).saturating_add(room)
+            }
             Demand::Series(series) if self.admitted.contains(&series) => true,
             Demand::Series(_) | Demand::Ended => {
                 let is_paid_for = count_in(&self.own, group).n_active
                     < count_in(&self.heard.by_group, group).n_active;
-                room > 0 || is_paid_for && self.total < limit.saturating_mul(MAX_FACTOR_OF_MOVES)
+                let n_doubtful = self.n_foreign.min(self.n_ended.iter().sum());
+                let may_have_room = self.total < limit.saturating_add(n_doubtful);
+                (may_have_room || is_paid_for) && self.total < limit.saturating_mul(MAX_FACTOR)
             }
         }
     }
@@ -119,6 +132,7 @@ impl Account {
     pub(super) fn release(&mut self, SeriesId { group, fingerprint }: SeriesId) {
         let before = self.counted(group);
         self.admitted.remove(&fingerprint);
+        self.n_ended[0] += 1;
         if let Some(own) = self.own.get_mut(&group) {
             own.n_active = own.n_active.saturating_sub(1);
             own.has_ends = true;
@@ -141,10 +155,11 @@ impl Account {
 
     fn add_up(&mut self) {
         let only_heard = (self.heard.by_group.keys()).filter(|group| !self.own.contains_key(group));
-        let groups = self.own.keys().chain(only_heard);
-        self.total = groups.map(|group| self.counted(*group)).sum::<u64>()
+        self.n_foreign = only_heard.map(|group| self.counted(*group)).sum::<u64>()
             + self.heard.n_elsewhere
             + self.heard.n_of_others.saturating_sub(self.n_copies);
+        let own = self.own.keys().map(|group| self.counted(*group));
+        self.total = own.sum::<u64>() + self.n_foreign;
     }
 }
 
@@ -242,6 +257,26 @@ mod tests {
                 fingerprint: Fingerprint([0, 1]),
             });
             assert_eq!(n_granted(&mut full, group, pushed(0..9)), expected);
+        }
+    }
+
+    #[test]
+    fn series_that_have_just_ended_here_put_as_many_of_other_ingesters_in_doubt() {
+        let heard = || Heard {
+            n_elsewhere: 30,
+            ..Heard::default()
+        };
+        for (n_ended, n_answers, expected) in [(0, 0, 20), (10, 0, 40), (50, 2, 100), (50, 3, 70)] {
+            let mut account = account(&[(A, 50)], &[]);
+            account.set_heard(heard());
+            for number in 0..n_ended {
+                account.release(SeriesId {
+                    group: A,
+                    fingerprint: Fingerprint([number, 1]),
+                });
+            }
+            (0..n_answers).for_each(|_| account.set_heard(heard()));
+            assert_eq!(n_granted(&mut account, B, pushed(0..1000)), expected);
         }
     }
 
