@@ -33,7 +33,7 @@ pub(crate) use self::{
     answered::{Answered, Extent, SentSample},
     arrival::{Arrival, Order},
     bundles::{Bundle, OriginIndex, origin},
-    concurrency::{Concurrency, Reception},
+    concurrency::{Concurrency, Effort, Reception},
     cursor::{Answers, Cursor, Listed, Step},
     excerpt::{Excerpt, Point, Stored},
     holding::Holding,

@@ -135,7 +135,7 @@ async fn send_next(endpoint: &Arc<Endpoint>, view: &mut View, pace: &mut Pace) -
     let Some(round) = round::run(round, windows, packer).await else {
         return Duration::ZERO;
     };
-    *pace = round.pace(began, endpoint.turns.busy());
+    *pace = round.pace(began, endpoint.turns.effort());
     let (sent, pause) = round.finish(has_let_go, endpoint.now());
     queue.state().position.add_sent(&sent);
     pause

@@ -287,7 +287,7 @@ async fn the_backlog_of_one_target_uses_as_many_shards_as_it_needs() {
 
 #[tokio::test(start_paused = true)]
 async fn a_new_sender_opens_many_connections_only_to_a_slow_receiver() {
-    for (latency, expected) in [(10, 1..=2), (400, 8..=50)] {
+    for (latency, expected) in [(10, 1..=2), (400, 3..=5), (1000, 8..=12)] {
         let (harness, receiver) = start("", vec![target("a", "/metrics")]).await;
         let page = String::from_iter((0..500).map(|i| format!("m{{i=\"{i}\"}} 1\n")));
         harness.exporter.page("/metrics", page);
@@ -299,7 +299,7 @@ async fn a_new_sender_opens_many_connections_only_to_a_slow_receiver() {
                 .set_config(&config(&format!("s{step}"), ""));
             seconds(1).await;
         }
-        seconds(10).await;
+        seconds(25).await;
         assert!(receiver.assert_complete(&harness, "m").await >= 2000);
         let max_busy = receiver.log.lock().max_busy;
         assert!(expected.contains(&max_busy), "{latency} ms: {max_busy}");
@@ -308,7 +308,11 @@ async fn a_new_sender_opens_many_connections_only_to_a_slow_receiver() {
 
 #[tokio::test(start_paused = true)]
 async fn lanes_that_have_come_differently_far_lose_nothing_when_another_sender_continues() {
-    let (mut harness, receiver) = start("max_shards: 7", vec![target("a", "/metrics")]).await;
+    let (mut harness, receiver) = start(
+        "min_shards: 3, max_shards: 7",
+        vec![target("a", "/metrics")],
+    )
+    .await;
     let page: String = (0..40).map(|i| format!("m{{i=\"{i}\"}} 1\n")).collect();
     harness.exporter.page("/metrics", page);
     seconds(30).await;

@@ -3,12 +3,23 @@ use std::time::{Duration, Instant};
 
 /// After the receiver has dropped samples because of too many requests, the limit does not rise for this long. Each try would drop more.
 const PAUSE_AFTER_LOSS: Duration = Duration::from_secs(600);
+/// How long a round may take for requests that are nearly empty. There are many of these only because it has many lanes, so they say little about the load.
+const TIME_FOR_SMALL_REQUESTS: Duration = Duration::from_secs(5);
+
+/// The served requests of a round.
+#[derive(Clone, Copy, Debug, Default)]
+pub(crate) struct Effort {
+    /// The sum of their durations.
+    pub(super) busy: Duration,
+    /// The same sum, in which a request that is not full counts only in part.
+    pub(super) work: Duration,
+}
 
 /// How the receiver has taken a request.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum Reception {
-    /// It has accepted or refused the samples after this time.
-    Served(Duration),
+    /// It has accepted or refused the samples after `duration`. The request had the share `fill` of the greatest size.
+    Served { duration: Duration, fill: f64 },
     /// It has more work than it can do, and the request will be repeated.
     Overloaded,
     /// It has too many requests, and the samples of this one are lost.
@@ -25,8 +36,8 @@ pub(crate) struct Concurrency {
     n_running: usize,
     /// How long the current round should take.
     allowed: Duration,
-    /// The sum of the durations of its served requests, if it had any.
-    busy: Option<Duration>,
+    /// Its served requests, if it had any.
+    effort: Option<Effort>,
     /// What the last round with requests has needed.
     last_needed: usize,
     /// Halves when the receiver pushes back, and grows by one while it serves that many requests.
@@ -43,7 +54,7 @@ impl Concurrency {
             max,
             n_running: 0,
             allowed: Duration::MAX,
-            busy: None,
+            effort: None,
             last_needed: min,
             tolerated: max as f64,
             shed_at: None,
@@ -53,17 +64,17 @@ impl Concurrency {
     /// Begins a round that should take no longer than `allowed`.
     pub(crate) fn begin_round(&mut self, allowed: Duration) {
         self.last_needed = self.needed_so_far().unwrap_or(self.last_needed);
-        (self.allowed, self.busy) = (allowed, None);
+        (self.allowed, self.effort) = (allowed, None);
     }
 
-    /// Returns the sum of the durations of the requests that were served in this round, if there were any.
-    pub(crate) const fn busy(&self) -> Option<Duration> {
-        self.busy
+    /// Returns the requests that were served in this round, if there were any.
+    pub(crate) const fn effort(&self) -> Option<Effort> {
+        self.effort
     }
 
     /// Returns how many concurrent requests would have fitted those of this round into its time. An outage does not add to that.
     fn needed_so_far(&self) -> Option<usize> {
-        Some(self.busy?.div_duration_f64(self.allowed).ceil() as usize)
+        Some(self.effort?.work.div_duration_f64(self.allowed).ceil() as usize)
     }
 
     pub(crate) fn limit(&self) -> usize {
@@ -84,8 +95,12 @@ impl Concurrency {
     /// Learns how a request has gone that began with this `limit`. All requests with one limit halve it only once.
     pub(crate) fn record(&mut self, limit: usize, reception: Reception, now: Instant) {
         match reception {
-            Reception::Served(duration) => {
-                *self.busy.get_or_insert_default() += duration;
+            Reception::Served { duration, fill } => {
+                let least = self.allowed.div_duration_f64(TIME_FOR_SMALL_REQUESTS);
+                let effort = self.effort.get_or_insert_default();
+                effort.busy += duration;
+                effort.work += duration.mul_f64(fill.max(least).min(1.0));
+
                 if self.shed_at.is_none_or(|at| now - at >= PAUSE_AFTER_LOSS) {
                     self.tolerated += 1.0 / self.tolerated;
                 }
@@ -114,7 +129,11 @@ mod tests {
     /// Serves `n` requests of a second each, and returns the limit afterwards.
     fn serve(concurrency: &mut Concurrency, n: usize, now: Instant) -> usize {
         for _ in 0..n {
-            concurrency.record(concurrency.limit(), Reception::Served(SECOND), now);
+            let full = Reception::Served {
+                duration: SECOND,
+                fill: 1.0,
+            };
+            concurrency.record(concurrency.limit(), full, now);
         }
         concurrency.limit()
     }
@@ -133,6 +152,22 @@ mod tests {
         let limits = [5, 75, 9000, 30, 0, 5, 5].map(&mut round);
         let expected = [(2, 2), (2, 8), (8, 50), (50, 50), (3, 3), (3, 3), (2, 2)];
         assert_eq!(limits, expected);
+    }
+
+    #[test]
+    fn a_few_samples_in_many_lanes_need_few_requests_at_once() {
+        let limit = |millis, fill| {
+            let mut concurrency = Concurrency::new(1, 50);
+            concurrency.begin_round(SECOND / 2);
+            let duration = Duration::from_millis(millis);
+            for _ in 0..50 {
+                concurrency.record(1, Reception::Served { duration, fill }, Instant::now());
+            }
+            concurrency.limit()
+        };
+
+        assert_eq!([0.01, 0.5, 1.0].map(|fill| limit(200, fill)), [2, 10, 20]);
+        assert_eq!(limit(2000, 0.01), 20);
     }
 
     #[test]

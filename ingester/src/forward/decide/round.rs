@@ -8,7 +8,7 @@ use coverage::{ShardSet, ShardTimes};
 use model::{GroupKey, Millis, NodeId, Shard, Timestamp};
 use proto::v1::{GroupsRequest, GroupsResponse, UnsentRequest};
 
-use super::{Answers, Cursor, Excerpt, Listed, MAX_STEP, Plan, State, Window};
+use super::{Answers, Cursor, Effort, Excerpt, Listed, MAX_STEP, Plan, State, Window};
 
 /// How soon a round follows one that has waited for another ingester.
 pub(crate) const RETRY: Duration = Duration::from_secs(1);
@@ -25,8 +25,8 @@ pub(crate) struct Pace {
     pub(crate) is_settled: bool,
     /// When the last round began, if it has reached the present.
     current_since: Option<Instant>,
-    /// The sum of the durations of its requests, if it had any.
-    busy: Option<Duration>,
+    /// Its requests, if it had any.
+    effort: Option<Effort>,
 }
 
 #[derive(Default)]
@@ -71,11 +71,15 @@ impl Round {
     /// Returns enough lanes for the requests of the last round to take half a period, and all of them for a backlog.
     pub(crate) fn n_lanes(&self, min: usize, max: usize, now: Instant) -> usize {
         let period = self.plan.period.to_std();
-        let is_punctual =
-            (self.last.current_since).is_some_and(|at| now - at < 2 * (period + RETRY));
-        let needed = match self.last.busy {
+        // The time in which the receiver has served requests is no outage.
+        let is_punctual = |last: Effort| {
+            (self.last.current_since).is_some_and(|at| now - at < 2 * (period + RETRY) + last.busy)
+        };
+        let needed = match self.last.effort {
             _ if self.plan.is_behind => max,
-            Some(busy) if is_punctual => (2.0 * busy.div_duration_f64(period)).ceil() as usize,
+            Some(last) if is_punctual(last) => {
+                (2.0 * last.work.div_duration_f64(period)).ceil() as usize
+            }
             Some(_) => max,
             None => min,
         };
@@ -91,7 +95,7 @@ impl Round {
 
     /// Returns the question to the sources of `window`. After a round without requests, the window also passes all time without rows.
     pub(crate) fn listing(&self, window: &Window, queue: &str) -> GroupsRequest {
-        let skips = self.last.busy.is_none() && window.end < window.complete;
+        let skips = self.last.effort.is_none() && window.end < window.complete;
         GroupsRequest {
             name: queue.to_owned(),
             shards: window.shards.encode(),
@@ -134,13 +138,13 @@ impl Round {
         (self.cursor.as_mut()).map_or_else(Vec::new, |cursor| cursor.advance(answers))
     }
 
-    /// Returns what the next round starts from, if this one `began` then, and its requests were `busy` that long.
-    pub(crate) fn pace(&self, began: Instant, busy: Option<Duration>) -> Pace {
+    /// Returns what the next round starts from, if this one `began` then, and its requests have taken `effort`.
+    pub(crate) fn pace(&self, began: Instant, effort: Option<Effort>) -> Pace {
         Pace {
             token: (!self.has_dropped_answers).then_some(self.token),
             is_settled: true,
             current_since: (!self.plan.is_behind).then_some(began),
-            busy,
+            effort,
         }
     }
 
@@ -236,13 +240,22 @@ mod tests {
         let first = round(Pace::default(), 1);
         assert_eq!(first.n_lanes(2, 50, began), 2);
         let n_lanes = |busy: Option<u64>, later| {
-            let pace = first.pace(began, busy.map(Duration::from_secs));
+            let effort = |busy| Effort { busy, work: busy };
+            let pace = first.pace(began, busy.map(Duration::from_secs).map(effort));
             round(pace, 1).n_lanes(2, 50, began + Duration::from_secs(later))
         };
         assert_eq!(
             [None, Some(1), Some(9), Some(999)].map(|busy| n_lanes(busy, 5)),
             [2, 2, 4, 50]
         );
-        assert_eq!(n_lanes(Some(1), 12), 50);
+        assert_eq!(n_lanes(Some(1), 13), 50);
+    }
+
+    #[test]
+    fn a_round_that_was_long_because_of_its_many_lanes_does_not_pass_them_on() {
+        let began = Instant::now();
+        let [busy, work] = [50, 2].map(Duration::from_secs);
+        let pace = round(Pace::default(), 1).pace(began, Some(Effort { busy, work }));
+        assert_eq!(round(pace, 1).n_lanes(1, 50, began + busy), 1);
     }
 }

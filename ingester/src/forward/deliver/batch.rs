@@ -31,6 +31,8 @@ pub(crate) struct Batch {
     pub(crate) newest: Option<Timestamp>,
     /// Whether the receiver may have whole rows of it already, as after a crash.
     pub(crate) may_repeat: bool,
+    /// The share of the greatest size that it leaves unused. The parts of a refused request have none, since their number is real work.
+    pub(crate) room: f64,
     entries: Vec<Span>,
 }
 
@@ -89,12 +91,16 @@ impl BatchBuilder {
     }
 
     /// Returns the request unless it is empty, and begins the next one.
-    pub(crate) fn take(&mut self, may_repeat: bool) -> Option<Batch> {
+    pub(crate) fn take(&mut self, max_entries: usize, may_repeat: bool) -> Option<Batch> {
         let batch = std::mem::take(&mut self.batch);
+        let by_entries = batch.entries.len() as f64 / max_entries as f64;
+        let fill = by_entries.max(self.encoder.n_bytes() as f64 / MAX_BYTES as f64);
+
         self.batch.entries.reserve(batch.entries.len());
         (!batch.entries.is_empty()).then(|| Batch {
             body: self.encoder.take().into(),
             may_repeat,
+            room: 1.0 - fill.min(1.0),
             ..batch
         })
     }

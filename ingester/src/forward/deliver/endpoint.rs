@@ -212,7 +212,7 @@ impl Endpoint {
             checkup.doubt();
         }
         let status = response.as_ref().ok().map(|response| response.status);
-        turn.record(reception(status, duration, remote));
+        turn.record(reception(status, duration, 1.0 - batch.room, remote));
         (self.metrics).record_attempt(batch.counts, batch.body.len(), duration);
         response
     }

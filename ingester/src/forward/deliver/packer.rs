@@ -279,19 +279,23 @@ impl Packer {
     }
 
     fn close_if_full(&mut self, lane: usize) -> bool {
-        let max_entries = self.endpoint.settings.remote.queue.max_samples_per_send;
-        let is_full = self.lanes[lane].is_full(max_entries as usize);
+        let is_full = self.lanes[lane].is_full(self.max_entries());
         if is_full {
             self.close(lane);
         }
         is_full
     }
 
+    fn max_entries(&self) -> usize {
+        self.endpoint.settings.remote.queue.max_samples_per_send as usize
+    }
+
     fn close(&mut self, lane: usize) {
+        let max_entries = self.max_entries();
         let next = Vec::with_capacity(self.samples[lane].len());
         self.ready.push(Parcel {
             lane,
-            batch: self.lanes[lane].take(self.may_repeat),
+            batch: self.lanes[lane].take(max_entries, self.may_repeat),
             n_excerpts: self.n_packed,
             samples: std::mem::replace(&mut self.samples[lane], next),
         });

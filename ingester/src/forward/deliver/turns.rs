@@ -5,7 +5,7 @@ use parking_lot::Mutex;
 use tokio::{sync::Notify, time::Instant};
 use tokio_util::sync::CancellationToken;
 
-use crate::forward::decide::{Concurrency, Reception};
+use crate::forward::decide::{Concurrency, Effort, Reception};
 
 pub(crate) struct Turns {
     concurrency: Mutex<Concurrency>,
@@ -37,9 +37,9 @@ impl Turns {
         self.concurrency.lock().begin_round(allowed);
     }
 
-    /// See [`Concurrency::busy`].
-    pub(crate) fn busy(&self) -> Option<Duration> {
-        self.concurrency.lock().busy()
+    /// See [`Concurrency::effort`].
+    pub(crate) fn effort(&self) -> Option<Effort> {
+        self.concurrency.lock().effort()
     }
 
     pub(crate) fn limit(&self) -> usize {

@@ -85,6 +85,7 @@ pub(super) fn is_temporary(status: StatusCode, queue: &QueueConfig) -> bool {
 pub(super) fn reception(
     status: Option<StatusCode>,
     duration: Duration,
+    fill: f64,
     remote: &RemoteWrite,
 ) -> Reception {
     match status {
@@ -94,7 +95,7 @@ pub(super) fn reception(
             | StatusCode::SERVICE_UNAVAILABLE
             | StatusCode::GATEWAY_TIMEOUT,
         ) => Reception::Overloaded,
-        Some(status) if !status.is_server_error() => Reception::Served(duration),
+        Some(status) if !status.is_server_error() => Reception::Served { duration, fill },
         None if duration >= remote.timeout.to_std() => Reception::Overloaded,
         _ => Reception::Failed,
     }
