@@ -382,3 +382,17 @@ fn a_transfer_replaces_unreadable_blocks_and_lost_log_records() {
     db.maintain(at(8 * HOUR)).unwrap();
     assert_eq!(read_all(&db), read_all(&source));
 }
+
+#[test]
+fn a_damaged_segment_does_not_hide_the_failed_scrapes_around_it() {
+    let store = MemoryStore::new();
+    let db = open(&store, 0);
+    run(&db, 0, 2 * HOUR);
+    assert!(flip(&store, "segments-0", &segment_of(GROUP)) > 0);
+    let mut failure = head(2 * HOUR);
+    failure.stamp.outcome = Outcome::Failed;
+    append(&db, failure, &[(series("a", "1"), 0.0)]).unwrap();
+
+    let failed = db.failed_slots(GROUP, TimeRange::between(at(0), at(3 * HOUR)));
+    assert_eq!(failed.unwrap().unwrap().slots, TimeRange::at(at(2 * HOUR)));
+}

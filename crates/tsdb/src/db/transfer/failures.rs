@@ -6,7 +6,7 @@ use xxhash_rust::xxh3::xxh3_64;
 
 use crate::{
     db::{Tsdb, read::store_reader::ReadPurpose},
-    error::TsdbError,
+    error::{ErrorKind, TsdbError},
     keys::FamilyKind,
     table::RowRange,
 };
@@ -87,7 +87,12 @@ impl Tsdb {
 
         let mut outcomes = Outcomes::new();
         for part in cursor.parts(&shelf) {
-            let rows = cursor.headers(part?).into_iter();
+            let rows = match part {
+                Ok(part) => cursor.headers(part).into_iter(),
+                // The reader has reported the damage, and repair takes what others have of that time.
+                Err(error) if error.kind() == ErrorKind::Corrupt => continue,
+                Err(error) => return Err(error),
+            };
             for row in rows.filter(|row| slots.contains(row.slot)) {
                 let best = outcomes.entry(row.slot).or_insert(row.stamp.outcome);
                 *best = row.stamp.outcome.max(*best);
