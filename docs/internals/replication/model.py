@@ -10,7 +10,7 @@ A set of (shard, time) is a list with one integer for each shard, whose bit t st
 
     P1  an answer lacks no durable row and no acknowledged sample, or it carries a warning for that shard and time; a
         deleted sample does not come back; a counter does not fall from one slot to the next
-    P2  after healing, the answers without any one member have the same slots, and no more warnings
+    P2  after healing, the answers without any one member have the same slots, no more warnings, and no failure in place of a success
     P3  when a member leaves, others have all that it had, also of imported history, and no failure in place of one of its successes
     P4  when all is well, there are no warnings and no transfers; with one failure, there are no warnings, even if the leader changes
         and targets come and go meanwhile; a handover waits only until the peers know the state, however slowly targets answer
@@ -58,6 +58,8 @@ MUTATIONS = {
     "forget-the-lost": "nobody remembers that a disk was lost",
     "leave-unchecked": "a member leaves by an old state",
     "leave-early": "a member leaves when one other has what it had",
+    "keep-failures": "a failure is not compared with the rows of other members",
+    "forget-failures": "a restarted member does not compare its earlier failures",
     "leave-with-successes": "a member leaves although those that cover a slot have only a failure for it",
     "leave-with-history": "a member leaves before it has pushed the history that was imported into its stopped disk",
     "history-stays": "history that was imported into a stopped disk is left to repair",
@@ -203,6 +205,7 @@ class Disk:
     epoch: int = 0  # the last shard map that this member knows
     included: int = 0  # the tick until which writers may have skipped its full disk
     dropped: int = 0  # a size limit has removed earlier samples, here or at the source of a transfer
+    compared: int = 0  # no other member has a success for the failures before it
     deletions: tuple = ()
     uncopied: frozenset = frozenset()  # the samples of `pushed` that were imported without a cluster, until a push of them is acknowledged
 
@@ -256,6 +259,8 @@ class Ingester:
         self.relayed, self.progress = set(), {}  # targets; peer -> when it was heard, its clock, what it was scraping
         self.is_stored = {}  # (target, slot) -> whether it was a replica then
         self.heard = {}  # peer -> the ticks for which everything that it had is here
+        self.failed = {k for k in self.disk.rows if not self.disk.has_success(k) and MUTATION != "forget-failures"}
+        self.compared = {}  # peer -> the slot before which it has no success for `failed`, if that is later than the disk says
         self.moved = set()  # the targets that this process has lost to others
         self.is_assigned = False  # whether this process has heard of its targets
         self.began, self.is_ready, self.last_tick = now, MUTATION == "ready-at-once", now + self.skew
@@ -289,6 +294,13 @@ class Ingester:
     def ahead(self, target):
         order = self.state.scrapers(target)
         return order[: order.index(self.number)] if self.number in order else []
+
+    def store_scraped(self, key: tuple[int, int], row: tuple[object, ...]) -> None:
+        self.store(key, row)
+        if not row[0] and MUTATION != "keep-failures":
+            self.failed.add(key)
+            self.compared = {peer: min(slot, key[1]) for peer, slot in self.compared.items()}
+            self.disk.compared = min(self.disk.compared, key[1])
 
     def store(self, key, row):
         held = self.disk.rows.get(key)
@@ -500,7 +512,7 @@ class Cluster:
                     disk.remove(shard_of(target), span(slot, slot + 1))
                     continue
                 if member.is_stored[target, slot]:
-                    member.store((target, slot), row)
+                    member.store_scraped((target, slot), row)
                 if is_success or is_connected:
                     made[target, slot] = row
         self.ship(member, made)
@@ -510,6 +522,7 @@ class Cluster:
             self.sync(member)
         if (self.now + member.number) % 3 == 0 and not is_full:
             self.repair(member)
+            self.compare_failures(member)
 
     def finish_handovers(self, member):
         """Opens `rows` for a gained shard once no push can be acknowledged by an older state: a peer that gets every push of the
@@ -571,7 +584,7 @@ class Cluster:
                 is_open = key in peer.waiting or key in peer.flights or key[1] > peer.last_tick or key in peer.disk.rows
                 is_sent = peer.number in member.state.receivers(shard_of(key[0]))
                 if is_sent and is_open and key[0] in peer.targets and peer.full_until <= self.now:
-                    peer.store(key, row)
+                    peer.store_scraped(key, row)
 
     def sync(self, member):
         if member.full_until <= self.now:
@@ -651,6 +664,16 @@ class Cluster:
                 member.disk.uncopied -= {key}
             else:
                 pushes.setdefault(key)
+
+    def compare_failures(self, member: Ingester) -> None:
+        """Asks the next other member for the successes that it has in place of the own failures."""
+        others = sorted(member.state.current() - {member.number})
+        for peer in [p for p in self.reachable(member) if p.number in others and others.index(p.number) == self.now // 3 % len(others)]:
+            start, end = member.compared.get(peer.number, member.disk.compared), min(member.disk.watermark, peer.disk.watermark) + 1
+            for key in [k for k in sorted(member.failed) if start <= k[1] < end and peer.disk.has_success(k)]:
+                member.store(key, peer.disk.rows[key])
+            member.compared[peer.number] = max(start, end)
+            member.disk.compared = min(member.compared.get(other, member.disk.compared) for other in others)
 
     def give_successes(self, member: Ingester, other: Ingester) -> bool:
         """Replaces the failures of `other`, since coverage does not tell them from successes. Returns whether none is left."""
@@ -1056,6 +1079,12 @@ class Cluster:
                 if target in self.removed and slot > self.ends.get(target, 0):
                     raise Violation(f"P7: target {target} was removed, but no end follows its slot {slot}")
 
+    def check_successes(self, member: Ingester) -> None:
+        others = [m.disk for m in self.members.values() if m is not member]
+        for key in sorted(k for k in member.disk.rows if member.disk.has_success(k) and self.dropped <= k[1] < self.now - 40):
+            if any(key in disk.rows for disk in others) and not any(disk.has_success(key) for disk in others):
+                raise Violation(f"P2: without {member.number}, {key} has failed")
+
     def check_healed(self):
         everyone = list(self.members.values())
         found, missing = self.query(everyone)
@@ -1070,6 +1099,7 @@ class Cluster:
             lost = {k for k in found - less if k in self.acked or k in self.history or (k in self.durable and k[1] < self.now - RECENT)}
             if lost := {k for k in lost if k[1] >= self.dropped and not missing[k[0] % N_SHARDS] >> max(k[1], 0) & 1}:
                 raise Violation(f"P2: without {member.number}, {min(lost)} is missing")
+            self.check_successes(member)
             # The first rows of a late target need no warning, but the others cannot tell that from what a lost disk had.
             excused = [before | late & self.state.lost() for before, late in zip(missing, member.disk.late_targets)]
             if any(m & ~ticks for m, ticks in zip(more, excused)):
