@@ -105,7 +105,9 @@ OF_PROTOCOL = {
     "forget-the-lost": ("two-lost-disks", instead(MEMBERSHIP, "member.role == Role::Ingester", "!is_lost")),
     "leave-unchecked": ("unnoticed-stay", instead(MEMBERSHIP, "self.has_left(node)", "return self.end(node, at, false)")),
     "leave-early": ("partition-during-leave", instead("crates/coverage/src/leave.rs", "self.n_copies", "1")),
-    "leave-with-successes": ("leave-with-successes", instead("ingester/src/replication/successes.rs", "peer.is_staying", "false")),
+    "keep-failures": ("one-sided-successes", skip("ingester/src/replication.rs", "self.failures.lock().add(group, TimeRange::at(slot))")),
+    "forget-failures": ("restart-with-failures", skip("ingester/src/replication/successes/rounds.rs", "self.ledger.add(failures)")),
+    "leave-with-successes": ("leave-with-successes", instead("ingester/src/replication/successes/handover.rs", "peer.is_staying", "false")),
     "leave-with-history": (
         "leave-after-import",
         (

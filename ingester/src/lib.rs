@@ -155,7 +155,17 @@ pub fn run(
             settings.holds_remote_write,
         );
         let refresh = load.refresh(load_metrics, Arc::clone(&forwarding));
+        let replica = Arc::new(Replica {
+            node: Arc::clone(&node),
+            storage: Arc::clone(&storage),
+            targets: targets.clone(),
+            forwarding: Arc::clone(&forwarding),
+            metrics: repair_metrics,
+            handovers_tried_at: Default::default(),
+            failures: Default::default(),
+        });
         let shipping = Arc::new(Shipping {
+            replica: Arc::clone(&replica),
             forwarding: Arc::clone(&forwarding),
             node: Arc::clone(&node),
             storage: Arc::clone(&storage),
@@ -164,14 +174,6 @@ pub fn run(
             metrics: shipping_metrics,
             inbox: Default::default(),
             outbox: Default::default(),
-        });
-        let replica = Arc::new(Replica {
-            node: Arc::clone(&node),
-            storage: Arc::clone(&storage),
-            targets: targets.clone(),
-            forwarding: Arc::clone(&forwarding),
-            metrics: repair_metrics,
-            handovers_tried_at: Default::default(),
         });
         let is_only_disk = settings.is_only_ingester && saved.cluster.is_none();
         let archive = archive.map(|(settings, metrics)| {
@@ -192,14 +194,8 @@ pub fn run(
             probe_threads: Arc::new(tokio::sync::Semaphore::new(serve::PROBE_THREADS)),
             pairs,
         });
-        let (readiness, previous) = (
-            pages.enable(&serving),
-            (
-                saved.disk.node,
-                saved.checkpoint.watermark,
-                saved.scrubbing.clone(),
-            ),
-        );
+        let readiness = pages.enable(&serving);
+        let previous = replication::Previous::of(&saved);
         // Scraping comes first: it applies the retention of the saved configuration, by which the others drop and repair.
         scrape::start(
             &mut tasks,

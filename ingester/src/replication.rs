@@ -24,15 +24,19 @@ use std::sync::{Arc, atomic::AtomicU64};
 use ::coverage::ShardTimes;
 use cluster::Membership;
 use futures::future::OptionFuture;
-use model::{NodeId, Timestamp};
+use model::{GroupKey, NodeId, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
 use runtime::{Readiness, Tasks};
 
-use self::repair::Repairer;
 pub(crate) use self::transfer::inventory_message;
+use self::{repair::Repairer, successes::rounds::Failures};
 use crate::{
-    forward::Forwarding, metrics::Registrar, node::Node, settings::Settings, storage::Storage,
+    forward::Forwarding,
+    metrics::Registrar,
+    node::Node,
+    settings::Settings,
+    storage::{Storage, state::SavedState},
     targets::Targets,
 };
 
@@ -45,6 +49,35 @@ pub(crate) struct Replica {
     pub(crate) metrics: RepairMetrics,
     /// See [`::coverage::Holdings::handovers_tried_at`].
     pub(crate) handovers_tried_at: Mutex<Timestamp>,
+    /// The failed scrapes that were stored since [`successes::rounds`] has last looked.
+    pub(crate) failures: Mutex<Failures>,
+}
+
+impl Replica {
+    /// Has a failed scrape compared with the rows of other ingesters. Its slot must not have passed yet.
+    pub(crate) fn record_failure(&self, group: GroupKey, slot: Timestamp) {
+        self.failures.lock().add(group, TimeRange::at(slot));
+    }
+}
+
+/// What the previous process has saved for the tasks of the protocol.
+pub(crate) struct Previous {
+    id: NodeId,
+    /// It has stored rows up to this time.
+    last_seen: Timestamp,
+    scrubbing: Vec<u8>,
+    failures_compared: Timestamp,
+}
+
+impl Previous {
+    pub(crate) fn of(saved: &SavedState) -> Self {
+        Self {
+            id: saved.disk.node,
+            last_seen: saved.checkpoint.watermark,
+            scrubbing: saved.scrubbing.clone(),
+            failures_compared: saved.failures_compared,
+        }
+    }
 }
 
 /// The metrics of repair and scrubbing.
@@ -97,16 +130,22 @@ impl RepairMetrics {
     }
 }
 
-/// Starts the tasks of the protocol. The previous process had the number `saved_id` and stored rows up to `last_seen`.
-/// `readiness` is set from the time at which this one has what it missed since, until it has left.
+/// Starts the tasks of the protocol.
+/// `readiness` is set from the time at which this process has what it missed since the `previous` one, until it has left.
 pub(crate) fn start(
     tasks: &mut Tasks,
     replica: Arc<Replica>,
     settings: &Settings,
     membership: &Membership,
     readiness: Readiness,
-    (saved_id, last_seen, scrubbing): (NodeId, Timestamp, Vec<u8>),
+    previous: Previous,
 ) {
+    let Previous {
+        id: saved_id,
+        last_seen,
+        scrubbing,
+        failures_compared,
+    } = previous;
     let track = coverage::track(Arc::clone(&replica), membership.clone(), saved_id);
     tasks.spawn_until_stopped("coverage", track);
     tasks.spawn_until_stopped("handover", handover::run(Arc::clone(&replica)));
@@ -117,6 +156,13 @@ pub(crate) fn start(
         );
         tasks.spawn_until_stopped("cluster state", past::remember(Arc::clone(&replica)));
     }
+    let compared = if settings.is_only_ingester {
+        replica.node.now()
+    } else {
+        failures_compared
+    };
+    let rounds = successes::rounds::run(Arc::clone(&replica), compared);
+    tasks.spawn_until_stopped("failed scrapes", rounds);
     let interval = settings.storage.scrub_interval.to_std();
     if !interval.is_zero() {
         let has_history = last_seen != Timestamp::default() && !settings.is_only_ingester;

@@ -261,11 +261,24 @@ pub const SCENARIOS: &[Scenario] = &[
         at(18, Leave),
         during(28, 55, Ingester(0), Partition(Scope::Ingesters)),
     ]),
-    // Those that stay cover slots with failures, for which only the leaver has successes.
+    // An ingester covers slots with failures, and later the disk with the successes is lost.
+    scenario("one-sided-successes", &[
+        during(18, 25, Ingester(0), Partition(Scope::Targets)),
+        during(18, 25, Ingester(0), Partition(Scope::Ingesters)),
+        during(52, 54, Ingester(1), LostDisk),
+    ]),
+    scenario("restart-with-failures", &[
+        during(18, 25, Ingester(0), Partition(Scope::Targets)),
+        during(18, 25, Ingester(0), Partition(Scope::Ingesters)),
+        during(24, 26, Ingester(0), Kill),
+        during(52, 54, Ingester(1), LostDisk),
+    ]),
+    // Those that stay cover slots with failures, for which only the leaver has successes. It may end before their turn to compare has come.
     scenario("leave-with-successes", &[
-        during(18, 30, Ingester(0), Partition(Scope::Targets)),
-        during(18, 30, Ingester(1), Partition(Scope::Targets)),
-        at(40, Leave),
+        during(18, 25, Ingester(0), Partition(Scope::Targets)),
+        during(18, 25, Ingester(1), Partition(Scope::Targets)),
+        during(18, 60, Ingester(2), Partition(Scope::Ingesters)),
+        at(26, Leave),
     ]),
     scenario("leave-after-import", &[
         during(18, 20, Ingester(2), OfflineImport),

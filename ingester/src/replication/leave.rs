@@ -12,7 +12,9 @@ use proto::v1::{LeaveRequest, MemberState, Role};
 use tokio::time::sleep;
 use tracing::debug;
 
-use super::{Replica, exemplars::ExemplarHandover, peers::Survey, successes::SuccessHandover};
+use super::{
+    Replica, exemplars::ExemplarHandover, peers::Survey, successes::handover::SuccessHandover,
+};
 use crate::storage::ticks;
 
 /// How often others are asked for what they have. Within this time they save what they reported.

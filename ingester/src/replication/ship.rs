@@ -22,6 +22,7 @@ pub(crate) use self::{
     outbox::{Shipment, run},
     receive::receive,
 };
+use super::Replica;
 use crate::{
     forward::Forwarding, limits::SeriesLimiter, metrics::Registrar, node::Node, storage::Storage,
     targets::Targets,
@@ -40,6 +41,7 @@ pub(crate) fn next_period(time: Timestamp) -> Timestamp {
 
 /// The rows on their way to and from other replicas, and where the received ones are stored.
 pub(crate) struct Shipping {
+    pub(crate) replica: Arc<Replica>,
     pub(crate) node: Arc<Node>,
     pub(crate) storage: Arc<Storage>,
     pub(crate) targets: Targets,

@@ -1,198 +1,121 @@
-//! Gives the successful scrapes of a leaving ingester to those that stay, where these have a failure for the same slot.
+//! Replaces failed scrapes with the successful ones that other ingesters have for the same slots.
 //!
-//! A failure covers its slot like any row, so repair does not replace it. Queries merge both rows while both ingesters exist.
-use std::{collections::BTreeMap, time::Duration};
+//! A failure covers its slot like any row, so repair does not replace it, and the success would keep a single copy.
+//! Each ingester therefore compares its failures with the others in [`rounds`], and a leaver insists on that in its [`handover`].
+pub(super) mod handover;
+mod ledger;
+pub(crate) mod rounds;
 
-use cluster::Cluster;
-use coverage::{Peer, ShardSet, Transfer};
+use std::time::Duration;
+
+use coverage::{ShardSet, Transfer};
 use model::{GroupKey, Millis, NodeId, TimeRange, Timestamp};
-use proto::{WireError, v1};
+use proto::{
+    WireError,
+    v1::{self, scrapes_client::ScrapesClient},
+};
+use runtime::TracedChannel;
 use tokio::time::timeout;
-use tonic::{Code, Response, Status};
-use tracing::warn;
+use tonic::Status;
 use tsdb::{FailedSlots, Tsdb, TsdbError};
 
 use super::{Replica, last_rows::client_of, transfer};
 use crate::error::status;
 
 const DAY: Millis = Millis::from_seconds(86_400);
-/// The most targets in one call.
+/// The most targets that are compared at once.
 const PAGE: usize = 1024;
-/// How long another ingester may take for a call. At worst, it copies a day of the targets in a page.
-const TIMEOUT: Duration = Duration::from_secs(900);
+/// How long another ingester may take to read the headers of a page of targets.
+const ANSWER_TIME: Duration = Duration::from_secs(60);
+/// How long it may take to copy a day of these targets.
+const TRANSFER_TIME: Duration = Duration::from_secs(900);
 
-/// How far a leaving ingester has compared its rows with those of the others.
-#[derive(Default)]
-pub(super) struct SuccessHandover {
-    /// For each ingester, the time before which it lacks no success.
-    compared: BTreeMap<NodeId, Timestamp>,
-    has_failed: bool,
-}
-
-impl SuccessHandover {
-    /// Continues, and returns true if none of the `peers` that stay has a failure in place of a success before `until`.
-    pub(super) async fn finish(
-        &mut self,
-        replica: &Replica,
-        cluster: &Cluster,
-        peers: &[Peer],
-        until: Timestamp,
-    ) -> bool {
-        let Err(error) = self.give_all(replica, cluster, peers, until).await else {
-            return true;
-        };
-        if !std::mem::replace(&mut self.has_failed, true) {
-            warn!(
-                error = error.message(),
-                "leaving waits until other ingesters take the scrapes that succeeded only here"
-            );
-        }
-        false
-    }
-
-    async fn give_all(
-        &mut self,
-        replica: &Replica,
-        cluster: &Cluster,
-        peers: &[Peer],
-        until: Timestamp,
-    ) -> Result<(), Status> {
-        let db = &replica.storage.db;
-        let mut start = db.first_day().unwrap_or(until).max(db.first_kept());
-        while start < until {
-            let end = until.min(start.floor(DAY) + DAY);
-            let is_due =
-                |peer: &&Peer| peer.is_staying && self.compared.get(&peer.node) < Some(&end);
-            let due = Vec::from_iter(peers.iter().filter(is_due));
-            if !due.is_empty() {
-                let day = TimeRange::between(start, end - Millis::new(1));
-                self.give_day(replica, cluster, &due, day).await?;
-            }
-            start = end;
-        }
-        Ok(())
-    }
-
-    async fn give_day(
-        &mut self,
-        replica: &Replica,
-        cluster: &Cluster,
-        peers: &[&Peer],
-        day: TimeRange,
-    ) -> Result<(), Status> {
-        let end = day.end() + Millis::new(1);
-        let groups = read(replica, move |db| db.scraped_groups_of_day(day.start())).await?;
-        for peer in peers {
-            let member = cluster
-                .member(peer.node)
-                .ok_or_else(|| Status::not_found("the other ingester is no member"))?;
-            let covered = peer.coverage.rows.within(day.start()..end).shards();
-            let common = groups
-                .iter()
-                .filter(|group| covered.contains(group.shard()));
-            let common = Vec::from_iter(common.map(|group| group.0));
-
-            let mut compared = end;
-            for page in common.chunks(PAGE) {
-                match give(replica, member, page, day).await {
-                    // Waiting would not do, since a StatefulSet may not upgrade its other pods until this one has ended.
-                    Err(error) if error.code() == Code::Unimplemented => {
-                        warn!(
-                            peer = member.grpc,
-                            "scrapes that succeeded only here are not handed over: the other ingester runs an earlier release"
-                        );
-                        compared = Timestamp::MAX;
-                        break;
-                    }
-                    given => given?,
-                }
-            }
-            self.compared.insert(peer.node, compared);
-        }
-        Ok(())
-    }
-}
-
-/// Lets `member` copy those of `groups` for which this ingester may have a success in place of a failure.
-async fn give(
-    replica: &Replica,
-    member: &v1::Member,
-    groups: &[u64],
-    day: TimeRange,
-) -> Result<(), Status> {
-    let to = NodeId(member.node);
-    let mut client = client_of(replica, member)
-        .ok_or_else(|| Status::unavailable("the other ingester has no valid address"))?;
-    let request = v1::FailuresRequest {
-        groups: groups.to_vec(),
-        slots: Some(day.into()),
-    };
-    let theirs = answer(client.failures(cluster::request_for(to, 0, request))).await?;
-    let theirs = theirs
-        .groups
-        .into_iter()
-        .map(failed_slots)
-        .collect::<Result<Vec<_>, _>>()?;
-
-    let better = read(replica, move |db| replaceable(db, theirs)).await?;
-    let Some(slots) = better.iter().map(|one| one.slots).reduce(TimeRange::union) else {
-        return Ok(());
-    };
-    let request = v1::CopyShardsRequest {
-        shards: ShardSet::from_iter(better.iter().map(|one| one.group.shard())).encode(),
-        slots: Some(slots.into()),
-        node: replica.node.id().0,
-    };
-    answer(client.copy_shards(cluster::request_for(to, 0, request)))
-        .await
-        .map(drop)
-}
-
-/// Returns those of the failures of another ingester for which `db` may have a success.
-fn replaceable(db: &Tsdb, theirs: Vec<FailedSlots>) -> Result<Vec<FailedSlots>, TsdbError> {
-    let mut found = Vec::new();
-    for failed in theirs {
-        if db.may_replace(failed)? {
-            found.push(failed);
-        }
-    }
-    Ok(found)
-}
-
-/// Describes the failed scrapes of `groups` in `slots` for an ingester that is leaving.
-pub(crate) async fn own_failures(
-    replica: &Replica,
-    groups: Vec<u64>,
-    slots: TimeRange,
-) -> Result<v1::FailuresResponse, Status> {
-    let describe = move |db: &Tsdb| {
-        let each = groups
-            .into_iter()
-            .map(|group| db.failed_slots(GroupKey(group), slots));
-        let failed = each.filter_map(Result::transpose);
-        failed.map(|one| one.map(failed_slots_message)).collect()
-    };
-    let groups = read(replica, describe).await?;
-    Ok(v1::FailuresResponse { groups })
-}
-
-/// Copies the rows of `shards` in `slots` from the ingester `leaver`.
+/// Copies those of `groups` for which `source` may have a success in place of an own failure. `slots` has at most a day.
+///
+/// Returns the last slot for which `source` will get no further success.
 pub(crate) async fn take(
     replica: &Replica,
-    leaver: &v1::Member,
-    shards: ShardSet,
+    source: &v1::Member,
+    groups: &[GroupKey],
     slots: TimeRange,
-) -> Result<(), Status> {
-    let rows = Transfer {
-        from: NodeId(leaver.node),
-        shards,
-        range: slots.start()..slots.end() + Millis::new(1),
-    };
-    let copied = transfer::copy(replica, &rows, leaver).await;
-    if copied.is_err() {
-        replica.metrics.transfer_failures.inc();
+) -> Result<Timestamp, Status> {
+    let failures = own_failures(replica, groups, slots).await?;
+    if failures.is_empty() {
+        return Ok(slots.end());
     }
-    copied.map(drop)
+
+    let from = NodeId(source.node);
+    let request = v1::SuccessesRequest {
+        failures: failures.iter().map(failed_slots_message).collect(),
+    };
+    let mut client = client(replica, source)?;
+    let call = client.successes(cluster::request_for(from, 0, request));
+    let answer = within(ANSWER_TIME, call).await?.into_inner();
+
+    let is_offered = |failed: &&FailedSlots| answer.groups.contains(&failed.group.0);
+    let offered = Vec::from_iter(failures.iter().filter(is_offered));
+    if let Some(failed) = offered.iter().map(|one| one.slots).reduce(TimeRange::union) {
+        let rows = Transfer {
+            from,
+            shards: ShardSet::from_iter(offered.iter().map(|one| one.group.shard())),
+            range: failed.start()..failed.end() + Millis::new(1),
+        };
+        let copied = within(TRANSFER_TIME, transfer::copy(replica, &rows, source)).await;
+        copied.inspect_err(|_| {
+            replica.metrics.transfer_failures.inc();
+        })?;
+    }
+    Ok(Timestamp::from_millis(answer.watermark_millis).min(slots.end()))
+}
+
+/// Names the groups for which this ingester may have a success in place of a failure in `request`.
+pub(crate) async fn offer(
+    replica: &Replica,
+    request: v1::SuccessesRequest,
+) -> Result<v1::SuccessesResponse, Status> {
+    let theirs = request.failures.into_iter().map(failed_slots);
+    let theirs = theirs.collect::<Result<Vec<_>, _>>()?;
+
+    // Before the rows, so that none is stored in between.
+    let watermark = replica.storage.coverage().known().watermark;
+    let find = move |db: &Tsdb| {
+        let mut groups = Vec::new();
+        for failed in theirs {
+            if db.may_replace(failed)? {
+                groups.push(failed.group.0);
+            }
+        }
+        Ok(groups)
+    };
+    Ok(v1::SuccessesResponse {
+        groups: read(replica, find).await?,
+        watermark_millis: watermark.as_millis(),
+    })
+}
+
+/// Describes the failed scrapes of `groups` in `slots`.
+async fn own_failures(
+    replica: &Replica,
+    groups: &[GroupKey],
+    slots: TimeRange,
+) -> Result<Vec<FailedSlots>, Status> {
+    let groups = groups.to_vec();
+    let describe = move |db: &Tsdb| {
+        let each = groups.iter().map(|group| db.failed_slots(*group, slots));
+        each.filter_map(Result::transpose).collect()
+    };
+    read(replica, describe).await
+}
+
+/// Returns the slots from `start` to the end of its UTC day, but none after `last`.
+fn rest_of_day(start: Timestamp, last: Timestamp) -> Option<TimeRange> {
+    let end_of_day = start.floor(DAY) + DAY - Millis::new(1);
+    TimeRange::new(start, end_of_day.min(last)).ok()
+}
+
+/// Returns the time before which there are no rows, if there are any.
+fn first_stored(db: &Tsdb) -> Option<Timestamp> {
+    db.first_day().map(|day| day.max(db.first_kept()))
 }
 
 async fn read<T: Send + 'static>(
@@ -203,13 +126,20 @@ async fn read<T: Send + 'static>(
     found.map_err(|error| status(&error))
 }
 
-async fn answer<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> Result<T, Status> {
-    let answer = timeout(TIMEOUT, call).await;
-    let answer = answer.map_err(|_| Status::deadline_exceeded("no answer in time"))?;
-    answer.map(Response::into_inner)
+fn client(replica: &Replica, member: &v1::Member) -> Result<ScrapesClient<TracedChannel>, Status> {
+    client_of(replica, member)
+        .ok_or_else(|| Status::unavailable("the other ingester has no valid address"))
 }
 
-fn failed_slots_message(failed: FailedSlots) -> v1::FailedSlots {
+async fn within<T>(
+    time: Duration,
+    call: impl Future<Output = Result<T, Status>>,
+) -> Result<T, Status> {
+    let answer = timeout(time, call).await;
+    answer.map_err(|_| Status::deadline_exceeded("no answer in time"))?
+}
+
+fn failed_slots_message(failed: &FailedSlots) -> v1::FailedSlots {
     v1::FailedSlots {
         group: failed.group.0,
         slots: Some(failed.slots.into()),

@@ -260,6 +260,9 @@ impl Attempt {
             scraping.buffers.put(std::mem::take(&mut page.bytes));
         }
         let row = appended?;
+        if header.stamp.outcome == Outcome::Failed && self.relay.is_none() {
+            scraping.replica.record_failure(self.state.key, self.slot);
+        }
         if scraping.storage.syncs_each_row() {
             scraping.storage.db.sync()?;
         }

@@ -129,35 +129,25 @@ impl Scrapes for Service {
         Ok(Response::new(v1::CopyRowsResponse {}))
     }
 
-    async fn failures(
+    async fn successes(
         &self,
-        request: Request<v1::FailuresRequest>,
-    ) -> Result<Response<v1::FailuresResponse>, Status> {
+        request: Request<v1::SuccessesRequest>,
+    ) -> Result<Response<v1::SuccessesResponse>, Status> {
         cluster::check_role(&request, Role::Ingester)?;
-        let v1::FailuresRequest { groups, slots } = request.into_inner();
-        let failures = successes::own_failures(&self.0.replica, groups, time_range(slots)?);
-        failures.await.map(Response::new)
+        let offer = successes::offer(&self.0.replica, request.into_inner());
+        offer.await.map(Response::new)
     }
 
-    async fn copy_shards(
+    async fn take_successes(
         &self,
-        request: Request<v1::CopyShardsRequest>,
-    ) -> Result<Response<v1::CopyRowsResponse>, Status> {
+        request: Request<v1::TakeSuccessesRequest>,
+    ) -> Result<Response<v1::TakeSuccessesResponse>, Status> {
         cluster::check_role(&request, Role::Ingester)?;
-        let v1::CopyShardsRequest {
-            shards,
-            slots,
-            node,
-        } = request.into_inner();
-        let shards = ShardSet::decode(&shards).map_err(WireError::from)?;
-        successes::take(
-            &self.0.replica,
-            &self.caller(node)?,
-            shards,
-            time_range(slots)?,
-        )
-        .await?;
-        Ok(Response::new(v1::CopyRowsResponse {}))
+        let request = request.into_inner();
+        let (leaver, slots) = (self.caller(request.node)?, time_range(request.slots)?);
+        let groups = Vec::from_iter(request.groups.into_iter().map(GroupKey));
+        successes::take(&self.0.replica, &leaver, &groups, slots).await?;
+        Ok(Response::new(v1::TakeSuccessesResponse {}))
     }
 
     async fn adopt_exemplars(

@@ -28,6 +28,7 @@ const SHARDS: &[u8] = b"shards";
 const COVERAGE: &[u8] = b"coverage";
 const CHECKPOINT: &[u8] = b"checkpoint";
 const SCRUBBING: &[u8] = b"scrubbing";
+const FAILURES_COMPARED: &[u8] = b"failures compared";
 const ARCHIVE: &[u8] = b"archive";
 /// The prefix of the keys of targets.
 const TARGET: &[u8] = b"target/";
@@ -59,6 +60,8 @@ pub(crate) struct SavedState {
     pub(crate) checkpoint: Checkpoint,
     /// The encoded progress of scrubbing, or nothing.
     pub(crate) scrubbing: Vec<u8>,
+    /// No other ingester has a success for the failed scrapes before this slot.
+    pub(crate) failures_compared: Timestamp,
     /// The encoded [`archive::DiskRecord`].
     pub(crate) archive: Option<Vec<u8>>,
     /// An upsert for each target.
@@ -120,6 +123,7 @@ impl StateStore {
             },
             checkpoint,
             scrubbing: store.get(FAMILY, SCRUBBING)?.unwrap_or_default(),
+            failures_compared: Timestamp::from_millis(number(FAILURES_COMPARED)? as i64),
             archive: store.get(FAMILY, ARCHIVE)?,
             targets: Vec::new(),
             starts: BTreeMap::new(),
@@ -189,6 +193,10 @@ impl StateStore {
 
     pub(crate) fn save_scrubbing(&self, progress: Vec<u8>) -> Result<(), StoreError> {
         self.put(SCRUBBING, progress)
+    }
+
+    pub(crate) fn save_failures_compared(&self, before: Timestamp) -> Result<(), StoreError> {
+        self.put(FAILURES_COMPARED, before.as_millis().to_be_bytes().to_vec())
     }
 
     /// Saves an encoded [`archive::DiskRecord`] durably.
@@ -426,6 +434,7 @@ mod tests {
         state_store
             .save_config(&v1::ConfigBundle::default())
             .unwrap();
+        state_store.save_failures_compared(at(4)).unwrap();
         // Entries that do not decode are skipped, so no other test would notice a change of this format.
         let entries = store.scan(FAMILY, KeyRange::prefix(b"")).unwrap();
         let line = |(key, value): store::Entry| {
@@ -439,6 +448,7 @@ mod tests {
             disk version \x00\x00\x00\x00\x00\x00\x00\x06
             end/\x00\x00\x00\x00\x00\x00\x00\x01 \x00\x00\x00\x00\x00\x00\x00\t\x00\x00\x00\x00\x00\x00\x00\n\x00\x00\x00\x00\x00\x00\x00\x02\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x07
             epoch \x00\x00\x00\x00\x00\x00\x00\x04
+            failures compared \x00\x00\x00\x00\x00\x00\x00\x04
             gap/\x00\x00\x00\x00\x00\x00\x00\x01\x00\x00\x00\x00\x00\x00\x00\x05\x00\x00\x00\x00\x00\x00\x00\x06 
             node \x00\x00\x00\x00\x00\x00\x00\x07
             shards \x02\x01\x00\xcd8
@@ -446,7 +456,7 @@ mod tests {
         "#]].assert_eq(&stored);
         let (_, saved) = StateStore::open(store).unwrap();
         assert_eq!((saved.disk.node, saved.disk.version), (NodeId(7), 6));
-        assert_eq!(saved.epoch, 4);
+        assert_eq!((saved.epoch, saved.failures_compared), (4, at(4)));
         assert_eq!(saved.targets, [a]);
         assert_eq!(saved.ends, [(GroupKey(1), end)]);
         assert_eq!(saved.gaps, gaps[1..]);

@@ -24,6 +24,8 @@ const QUICK_SCRAPE: Duration = Duration::from_millis(100);
 const DISCOVERY_TIME: Duration = Duration::from_secs(12);
 /// For queries, a target begins when its replicas know it, if that takes at most this long.
 const MAX_DISCOVERY_DELAY: Duration = Duration::from_secs(30);
+/// The time after a fault in which an ingester gets its lease back, and compares its failed scrapes with all others.
+const COMPARISON_TIME: Duration = Duration::from_secs(25);
 
 /// Checks the values of each target in each answer.
 pub(super) fn check_values(evidence: &Evidence<'_>, targets: &[TargetHistory<'_>]) -> Verdict {
@@ -207,10 +209,10 @@ impl<'a> TargetHistory<'a> {
             );
             let is_lost = self
                 .disturbances(scrape.by)
-                .any(|d| d.is_loss && d.from > scrape.at);
+                .any(|d| d.is_loss && d.from > scrape.at && !self.is_copied(scrape, d.from));
             let has_succeeded = !scrape.is_slow && scrape.timeout > QUICK_SCRAPE;
-            // A failed row stands for this one while its ingester does not answer.
-            let is_up = has_succeeded && !is_lost && query.is_healed && query.without.is_none();
+            let is_reachable = query.without.is_none() || self.is_copied(scrape, query.at);
+            let is_up = has_succeeded && !is_lost && query.is_healed && is_reachable;
             let error = match slots.get(&slot) {
                 None => Some(format!("the row of slot {slot} is missing")),
                 Some(0.0) if is_up && !self.may_be_relayed(scrape) => {
@@ -226,6 +228,13 @@ impl<'a> TargetHistory<'a> {
             let missing = all.filter(|slot| !slots.contains_key(slot));
             verdict.judge(missing.map(|slot| describe(format!("nobody scraped slot {slot}"))));
         }
+    }
+
+    /// Returns true if an ingester whose own scrape of the slot has failed must have the row of `scrape` at the time `at`.
+    fn is_copied(&self, scrape: &Scrape, at: Duration) -> bool {
+        let mut faults = self.evidence.faults.iter().chain(self.evidence.restarts);
+        scrape.at + self.interval + COMPARISON_TIME < at
+            && faults.all(|fault| fault.from >= at || fault.to + COMPARISON_TIME < at)
     }
 
     /// Returns true if the slot of `scrape` certainly got a row.

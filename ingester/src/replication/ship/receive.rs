@@ -115,6 +115,9 @@ fn store(
         .storage
         .db
         .append_shipped(state.key, &encoded, series)? as u64;
+    if row.is_down {
+        shipping.replica.record_failure(state.key, slot);
+    }
     state.set_last_scrape(LastScrape {
         health: if row.is_down {
             Health::Down
