@@ -165,7 +165,13 @@ impl Search {
             None if answer.has_target && !has_passed => return LastRows::Unknown,
             None => return LastRows::None,
         };
-        match take(replica, member, self.group, TimeRange::between(start, last)).await {
+        let until = match wanted {
+            // The exemplars of the last slot have arrived after it, and no shipment brings those of a removed target.
+            Wanted::All => replica.node.now().max(last),
+            Wanted::Until(_) => last,
+        };
+        let slots = TimeRange::between(start, until);
+        match take(replica, member, self.group, slots).await {
             Ok(()) => LastRows::Copied(last),
             Err(_) => LastRows::Unknown,
         }
