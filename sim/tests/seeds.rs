@@ -16,6 +16,13 @@ use sim::{GRAY_FAULTS, KNOWN_FAULTS, SCENARIOS, SENDING_SCENARIOS};
 const SEEDS_PER_SCENARIO: u64 = 100;
 /// This scenario has a test of its own. It depends on a race, and its long outage would raise the excused shares of all others.
 const OUTDATED_RESTORE: &str = "restore-from-outdated-ingester";
+/// These scenarios have a test of their own, too. They depend on the order in which ingesters compare their failed scrapes, and
+/// they are disturbed for most of their time.
+const ONE_SIDED_SUCCESSES: [&str; 3] = [
+    "one-sided-successes",
+    "restart-with-failures",
+    "leave-with-successes",
+];
 /// The percentage of its cases that each check may excuse with the default seeds: over all scenarios, and over all random faults.
 ///
 /// Each is at most two points above the real share, so that a wider excuse in a check fails a test.
@@ -205,7 +212,7 @@ fn the_guarantees_hold_in_the_scenarios() {
     let runs = seeds.flat_map(|seed| {
         SCENARIOS
             .iter()
-            .filter(|one| one.name != OUTDATED_RESTORE)
+            .filter(|one| one.name != OUTDATED_RESTORE && !ONE_SIDED_SUCCESSES.contains(&one.name))
             .map(move |one| format!("{seed} {}", one.name))
     });
     let (mut failures, mut totals) = simulate_all(runs);
@@ -350,6 +357,14 @@ fn a_restore_from_an_outdated_ingester_forgets_no_other() {
     let runs = (0..3).map(|seed| format!("{seed} {OUTDATED_RESTORE}"));
     let (failures, _) = simulate_all(runs);
     assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+}
+
+#[test]
+fn a_scrape_that_succeeded_on_one_replica_outlives_it() {
+    let runs = (0..3).flat_map(|seed| ONE_SIDED_SUCCESSES.map(|name| format!("{seed} {name}")));
+    let (failures, totals) = simulate_all(runs);
+    assert!(failures.is_empty(), "{}", failures.join("\n\n"));
+    assert_eq!(totals["scraped rows"].excess("scraped rows", 16), None);
 }
 
 #[test]
