@@ -50,11 +50,11 @@ known_faults! {
     }
     LOSSY_LEADER_STAYS {
         effect: "A leader that loses many incoming packets keeps the lead while another discoverer gets through. An ingester may then be without a lease for seconds, in which queries are slow or have a warning. Its sending then waits for the sick machine, which may have the samples of these seconds.",
-        runs: ["6 incoming-loss"],
+        runs: ["0 incoming-loss", "26 incoming-loss"],
     }
     LOSSY_RULER_SKIPS_EVALUATION {
         effect: "A ruler that loses some packets gets its groups back after good probes. While they pass back and forth, a group may skip one evaluation. The ruler is named.",
-        runs: ["20 outgoing-loss", "6 incoming-loss"],
+        runs: ["1 outgoing-loss"],
     }
     TEAM_BEYOND_TWICE_ITS_LIMIT {
         effect: "After a restart of the whole cluster, or when shards move after a scale-out, a team can have more than twice its limit of series.",
