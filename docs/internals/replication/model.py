@@ -17,7 +17,8 @@ A set of (shard, time) is a list with one integer for each shard, whose bit t st
     P5  when all members are well, a target gets one request for each slot, however slowly it answers; with one failure, every slot
         has a request that reaches the target, and takeovers do not wait until the end of the slot
     P6  a sample that conflicts with an acknowledged one is not stored, if a running ingester has that one or covers the time since
-    P7  after healing, every member has a lease, copies are in different zones, and the series of removed targets have ended
+    P7  after healing, every member has a lease, copies are in different zones, and the series of removed targets have ended;
+        after scaling, they have ended without any one member
     P8  no lease ends and no shard moves because of a time in which no leader could hear the members
     P9  a member at which pushes fail delays them only until it is set aside; that leaves fewer members without a lease than there are copies
 """
@@ -77,6 +78,7 @@ MUTATIONS = {
     "decline-unchecked": "a replica that lets the next one decide does not compare a pushed sample with its own",
     "no-witnesses": "replicas that have all just gained a shard do not ask who has the earlier sample",
     "forget-moved": "an ingester is not told that a target was removed after it had moved away",
+    "keep-ends": "an end stays with its writer, although the shard has moved since the removal",
     "forget-the-past": "discoverers that have lost their state do not take it from the ingesters",
     "removal-is-move": "a restarted ingester takes a target that its first assignment lacks for one that has moved",
     "drop-silently": "a query ignores that an ingester has dropped its oldest samples",
@@ -105,6 +107,7 @@ WIDEN = LEASE + LAG + 2 * SKEW  # a member with a lease knows of a change after 
 HANDOVER = LAG + 2 * SKEW  # when all is well, a handover ends after so long
 RECENT = INTERVAL + 4  # rows of so long ago may still be on their way
 NEW = 2 * WIDEN  # a target that a replica learns of within this time begins, for queries, when the replica knows it
+END_DELAY = 4 * INTERVAL  # the end of a removed target is written after so long
 AGE = 20  # pushed samples may be so old when they are sent first
 LONG = 45  # after so long without a lease, a member's shards move
 DISTURBED, END = 150, 270  # ticks with failures; ticks in all, the rest to heal in
@@ -207,6 +210,8 @@ class Disk:
     dropped: int = 0  # a size limit has removed earlier samples, here or at the source of a transfer
     compared: int = 0  # no other member has a success for the failures before it
     deletions: tuple = ()
+    pending_ends: frozenset = frozenset()  # (target, slot) of the ends that are not written yet
+    ends: frozenset = frozenset()  # the same for those that are stored
     uncopied: frozenset = frozenset()  # the samples of `pushed` that were imported without a cluster, until a push of them is acknowledged
 
     def copy(self):
@@ -258,6 +263,7 @@ class Ingester:
         self.waiting, self.deferred = {}, {}  # (target, slot) -> the ticks in which nobody was busy; target -> when it was last claimed
         self.relayed, self.progress = set(), {}  # targets; peer -> when it was heard, its clock, what it was scraping
         self.is_stored = {}  # (target, slot) -> whether it was a replica then
+        self.ends_to_share = set()  # the own ends that some replica may lack
         self.heard = {}  # peer -> the ticks for which everything that it had is here
         self.failed = {k for k in self.disk.rows if not self.disk.has_success(k) and MUTATION != "forget-failures"}
         self.compared = {}  # peer -> the slot before which it has no success for `failed`, if that is later than the disk says
@@ -471,6 +477,7 @@ class Cluster:
             ended = member.targets.keys() - moved if MUTATION == "forget-moved" else {*member.targets, *member.moved}
             for target in ended - targets.keys():  # A shipped row may be ahead of its clock.
                 self.ends[target] = max(clock, self.ends.get(target, 0), *(slot for t, slot in disk.rows if t == target))
+                disk.pending_ends |= {(target, clock + END_DELAY)}
             member.moved &= targets.keys()
         member.is_assigned = True
         member.targets = {t: first for t, first in member.targets.items() if shard_of(t) in shards and t in targets}
@@ -516,6 +523,7 @@ class Cluster:
                 if is_success or is_connected:
                     made[target, slot] = row
         self.ship(member, made)
+        self.write_ends(member)
         member.last_tick = clock
         disk.watermark = min([clock, *(slot for _, slot in (*member.flights, *member.waiting))]) - 1
         if self.now >= member.synced_at + 2 or self.noise.random() < 0.3:
@@ -523,6 +531,20 @@ class Cluster:
         if (self.now + member.number) % 3 == 0 and not is_full:
             self.repair(member)
             self.compare_failures(member)
+
+    def write_ends(self, member: Ingester) -> None:
+        """Writes the ends that are due, and gives them to the replicas: one that has gained the shard has never known the target."""
+        disk = member.disk
+        due = {(target, slot) for target, slot in disk.pending_ends if slot <= self.now + member.skew}
+        disk.pending_ends, disk.ends = disk.pending_ends - due, disk.ends | due
+        member.ends_to_share |= due if MUTATION != "keep-ends" else set()
+        for end in sorted(member.ends_to_share):
+            replicas = {*member.state.receivers(shard_of(end[0]))} - {member.number}
+            takers = [peer for peer in self.reachable(member) if peer.number in replicas and peer.full_until <= self.now]
+            for peer in takers:
+                peer.disk.ends, peer.synced.ends = peer.disk.ends | {end}, peer.synced.ends | {end}
+            if len(takers) == len(replicas):
+                member.ends_to_share.remove(end)
 
     def finish_handovers(self, member):
         """Opens `rows` for a gained shard once no push can be acknowledged by an older state: a peer that gets every push of the
@@ -631,16 +653,18 @@ class Cluster:
             # Replicas compare first. What is equal does not travel, but the times of its arrival do.
             rows = {k: row for k, row in rows.items() if disk.rows.get(k) != row}
             equal = pushed.keys() & disk.pushed.keys()
-            export = rows, pushed, equal, peer.coverage(), peer.vouched(), peer.disk.dropped
+            ends = {k for k in peer.disk.ends if ticks.get(shard_of(k[0]), 0) >> k[1] & 1}
+            export = rows, ends, pushed, equal, peer.coverage(), peer.vouched(), peer.disk.dropped
             self.later.setdefault(arrives, []).append(lambda: self.take(member, number, ticks, *export))
 
-    def take(self, member, number, ticks, rows, pushed, equal, has, settled, dropped):
+    def take(self, member, number, ticks, rows, ends, pushed, equal, has, settled, dropped):
         """Stores what was copied, and then that it is here."""
         if not self.is_running(member) or not self.is_linked(member.number, number) or member.full_until > self.now:
             return
         disk = member.disk
         for key, row in rows.items():
             member.store(key, row)
+        disk.ends |= ends
         for key, arrivals in pushed.items():
             if key in disk.pushed or key not in equal:
                 disk.pushed[key] = disk.pushed.get(key, 0) | arrivals
@@ -689,6 +713,8 @@ class Cluster:
         state = member.state
         is_idle = member.idle_since is not None and member.idle_since < member.disk.watermark
         if state.members[member.number].status != "leaving" or not is_idle:
+            return
+        if member.disk.pending_ends or member.ends_to_share:
             return
         others = [p for p in self.reachable(member) if p.number in state.active()]
         enough = 1 if MUTATION == "leave-early" else min(state.rf, len(state.active()))
@@ -1078,6 +1104,10 @@ class Cluster:
             for target, slot in [key for member in self.members.values() for key in member.disk.rows]:
                 if target in self.removed and slot > self.ends.get(target, 0):
                     raise Violation(f"P7: target {target} was removed, but no end follows its slot {slot}")
+        for target in self.ends if kinds <= {"join", "scale_in"} else ():
+            n_copies = sum(any(t == target for t, _ in member.disk.ends) for member in self.members.values())
+            if n_copies < state.rf:
+                raise Violation(f"P7: the end of target {target} has {n_copies} copies")
 
     def check_successes(self, member: Ingester) -> None:
         others = [m.disk for m in self.members.values() if m is not member]
@@ -1132,6 +1162,7 @@ SCENARIOS = (
     [*((20, "target", 0, 0),) * 6, (50, "lonely", 0, 20), (51, "join", 0, 0), (56, "remove", 0, 0)],
     JOINS,
     [*((20, what, n, 30) for what in ("blocked", "cut") for n in (0, 1)), (70, "scale_in", 2, 0)],
+    [*((20, "target", 0, 0),) * 6, (50, "remove", 0, 0), (54, "scale_in", 1, 0)],
 )
 
 
