@@ -143,6 +143,7 @@ OF_PROTOCOL = {
     ),
     "no-witnesses": ("rivals-after-two-joins", instead("crates/cluster/src/write/routes.rs", "part.list != List::Metadata", "false")),
     "forget-moved": ("removal-during-move", instead("discoverer/src/assignment.rs", "self.moved.contains(key)", "false")),
+    "keep-ends": ("removal-before-leave", skip("ingester/src/scrape/ends.rs", "self.share(row, unshared)")),
     "forget-the-past": ("lost-discoverers", instead("discoverer/src/state/restore.rs", "!self.is_behind(seen)", "true")),
     "removal-is-move": (
         "removal-during-restart",

@@ -163,6 +163,7 @@ pub fn run(
             metrics: repair_metrics,
             handovers_tried_at: Default::default(),
             failures: Default::default(),
+            unshared_ends: Default::default(),
         });
         let shipping = Arc::new(Shipping {
             replica: Arc::clone(&replica),

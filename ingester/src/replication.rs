@@ -4,6 +4,7 @@
 mod coverage;
 mod damage;
 pub(crate) mod deletions;
+pub(crate) mod ends;
 pub(crate) mod exemplar_repair;
 pub(crate) mod exemplars;
 mod handover;
@@ -28,6 +29,7 @@ use model::{GroupKey, NodeId, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use prometheus_client::metrics::{counter::Counter, gauge::Gauge};
 use runtime::{Readiness, Tasks};
+use tokio_util::task::TaskTracker;
 
 pub(crate) use self::transfer::inventory_message;
 use self::{repair::Repairer, successes::rounds::Failures};
@@ -51,6 +53,8 @@ pub(crate) struct Replica {
     pub(crate) handovers_tried_at: Mutex<Timestamp>,
     /// The failed scrapes that were stored since [`successes::rounds`] has last looked.
     pub(crate) failures: Mutex<Failures>,
+    /// Has a token for each end that is not yet written and [shared](ends). An ingester leaves only without any.
+    pub(crate) unshared_ends: TaskTracker,
 }
 
 impl Replica {

@@ -58,7 +58,7 @@ known_faults! {
     }
     TEAM_BEYOND_TWICE_ITS_LIMIT {
         effect: "After a restart of the whole cluster, or when shards move after a scale-out, a team can have more than twice its limit of series.",
-        runs: ["61 teams", "104 teams"],
+        runs: ["9 teams"],
     }
     LAST_MARKER_NOT_SENT {
         effect: "If ingesters restart, join or leave just after a target was removed, a receiver may refuse its staleness markers or get none.",

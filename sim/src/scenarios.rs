@@ -107,6 +107,12 @@ pub const SCENARIOS: &[Scenario] = &[
         at(25, Join),
         at(26, RemovedTargets),
     ]),
+    // The ingesters that gain shards have never known the targets, whose ends are written later.
+    scenario("removal-before-leave", &[
+        at(10, NewTargets),
+        at(24, RemovedTargets),
+        at(26, Leave),
+    ]),
     scenario("graceful-stop", &[during(25, 29, Ingester(0), Stop)]),
     scenario("stop-and-crash", &[
         during(25, 27, Ingester(0), Stop),

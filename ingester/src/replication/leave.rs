@@ -68,6 +68,7 @@ impl Leaver {
             let ended = self.copied_until(&cluster).await;
             if was_copied
                 && let Some(ended) = ended
+                && self.has_shared_ends()
                 && self.exemplars.finish(&self.replica, &cluster).await
             {
                 self.leave(cluster.version, ended).await;
@@ -125,6 +126,15 @@ impl Leaver {
         member.is_some_and(|member| member.state() == MemberState::Leaving)
             && !cluster.replicas.map().members().contains(&me)
             && self.replica.targets.n_scraped() == 0
+    }
+
+    /// Returns true if the replicas have the ends of all targets that were removed here. Nobody else may know these targets.
+    fn has_shared_ends(&self) -> bool {
+        let n_ends = self.replica.unshared_ends.len();
+        if n_ends > 0 {
+            debug!(n_ends, "removed targets have not ended yet");
+        }
+        n_ends == 0
     }
 
     /// Asks the leader to end the membership. It refuses if the state has changed since `version`.

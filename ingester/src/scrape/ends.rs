@@ -3,6 +3,7 @@
 //! The row that ends them is written some time after the removal, so that a series has no gap if its target returns or another one
 //! continues it. Every replica writes one, after the last row that any of them has. An end is pending until it is written and all replicas
 //! have confirmed that they have no later row. Pending ends are saved, and survive a restart.
+//! A written end is [shared](crate::replication::ends) with those that have become replicas meanwhile.
 use std::{collections::HashMap, ops::Range, sync::Arc};
 
 use model::{GroupKey, Millis, Outcome, RowHeader, TimeRange, Timestamp, end_delay};
@@ -10,11 +11,15 @@ use tokio::{
     task::{AbortHandle, JoinSet},
     time::sleep,
 };
+use tokio_util::task::task_tracker::TaskTrackerToken;
 use tsdb::{RowValues, Tsdb, TsdbError};
 
 use super::gaps::Gaps;
 use crate::{
-    replication::last_rows::{self, LastRows, Search, Wanted},
+    replication::{
+        ends::EndRow,
+        last_rows::{self, LastRows, Search, Wanted},
+    },
     scrape::Scraping,
     storage::state::{PendingEnd, StateStore},
     targets::TargetState,
@@ -25,6 +30,8 @@ const LEAD: Millis = Millis::from_seconds(1);
 /// How long before its slot the other replicas are asked for later rows.
 const ASKING_LEAD: Millis =
     Millis::new(LEAD.as_millis() + last_rows::ANSWER_TIME.as_millis() as i64);
+/// An ingester that leaves does not wait for the ends of targets with longer intervals. Their series have left the default lookback by then.
+const MAX_AWAITED_INTERVAL: Millis = Millis::from_seconds(300);
 
 /// The pending ends.
 pub(super) struct Ends {
@@ -32,6 +39,8 @@ pub(super) struct Ends {
     /// The task of each end, and its [`PendingEnd::since`].
     pending: HashMap<GroupKey, (AbortHandle, Timestamp)>,
     due: JoinSet<DueEnd>,
+    /// The tasks that give written ends to the other replicas.
+    sharing: JoinSet<()>,
     gaps: Gaps,
 }
 
@@ -41,6 +50,8 @@ pub(super) struct DueEnd {
     end: PendingEnd,
     /// `None` if no other replica has a later row.
     search: Option<Search>,
+    /// Keeps this ingester from leaving.
+    unshared: Option<TaskTrackerToken>,
 }
 
 impl Ends {
@@ -55,6 +66,7 @@ impl Ends {
             scraping,
             pending: HashMap::new(),
             due: JoinSet::new(),
+            sharing: JoinSet::new(),
         };
         for (key, end) in saved {
             ends.follow(key, end, Search::new(key, end.since));
@@ -117,9 +129,12 @@ impl Ends {
             key,
             mut end,
             search,
+            unshared,
         } = due;
-        if !std::mem::replace(&mut end.is_written, true) {
-            self.write(key, end).await;
+        if !std::mem::replace(&mut end.is_written, true)
+            && let Some(row) = self.write(key, end).await
+        {
+            self.share(row, unshared);
         }
         if let Some(search) = search {
             save(&self.scraping, key, Some(end)).await;
@@ -129,7 +144,9 @@ impl Ends {
         }
     }
 
-    async fn write(&self, key: GroupKey, PendingEnd { at, slot, .. }: PendingEnd) {
+    /// Stores the row of an end, and returns it unless that fails.
+    async fn write(&self, key: GroupKey, end: PendingEnd) -> Option<EndRow> {
+        let PendingEnd { at, slot, .. } = end;
         let (scraping, now) = (&self.scraping, self.scraping.node.now());
         // The timer does not know that the clock was set back.
         let (at, slot) = if slot.is_ahead_of(now) {
@@ -140,17 +157,44 @@ impl Ends {
         let stamp = scraping.node.stamp(Outcome::End, scraping.node.rank(key));
         let append =
             move |db: &Tsdb| db.append(key, RowHeader { slot, at, stamp }, &RowValues::default());
+        let row = EndRow { group: key, slot };
         match scraping.storage.with_db(append).await {
-            // The previous process has written it.
-            Err(TsdbError::OutOfOrder { .. }) => {}
-            appended => scraping.storage.record_append(key, slot, &appended),
+            // The previous process has written it, or another replica has shared it.
+            Err(TsdbError::OutOfOrder { .. }) => Some(row),
+            appended => {
+                scraping.storage.record_append(key, slot, &appended);
+                appended.is_ok().then_some(row)
+            }
         }
+    }
+
+    /// Starts the task that gives `row` to the other replicas.
+    fn share(&mut self, row: EndRow, unshared: Option<TaskTrackerToken>) {
+        while self.sharing.try_join_next().is_some() {}
+        let replica = Arc::clone(&self.scraping.replica);
+        self.sharing.spawn(async move {
+            // By its slot, those that knew the target have written it themselves.
+            sleep(LEAD.to_std()).await;
+            // Boxed, so that the ends of a large job take little memory while they wait.
+            Box::pin(row.share(&replica)).await;
+            drop(unshared);
+        });
     }
 
     /// Starts the task that waits until `end` is due.
     fn follow(&mut self, key: GroupKey, end: PendingEnd, search: Search) {
         let scraping = Arc::clone(&self.scraping);
-        let task = self.due.spawn(after_last_rows(scraping, key, end, search));
+        let is_awaited = !end.is_written && end.interval <= MAX_AWAITED_INTERVAL;
+        let unshared = is_awaited.then(|| scraping.replica.unshared_ends.token());
+        let task = self.due.spawn(async move {
+            let (end, search) = after_last_rows(&scraping, key, end, search).await;
+            DueEnd {
+                key,
+                end,
+                search,
+                unshared,
+            }
+        });
         if let Some((replaced, _)) = self.pending.insert(key, (task, end.since)) {
             replaced.abort();
         }
@@ -169,13 +213,14 @@ fn end_after(key: GroupKey, interval: Millis, last: Timestamp) -> PendingEnd {
     }
 }
 
-/// Copies the rows that other replicas have scraped since the removal, and moves the end behind them. Returns when its row is due or it is confirmed.
+/// Copies the rows that other replicas have scraped since the removal, and moves the end behind them. Returns when its row is due or it is confirmed,
+/// with the search if that has to go on.
 async fn after_last_rows(
-    scraping: Arc<Scraping>,
+    scraping: &Scraping,
     key: GroupKey,
     mut end: PendingEnd,
     mut search: Search,
-) -> DueEnd {
+) -> (PendingEnd, Option<Search>) {
     let (node, replica) = (&scraping.node, &scraping.replica);
     loop {
         let due = sleep((end.slot - LEAD - node.now()).to_std());
@@ -186,11 +231,7 @@ async fn after_last_rows(
         }
         // The clock was set back.
         if node.now() < end.at {
-            break DueEnd {
-                key,
-                end,
-                search: None,
-            };
+            break (end, None);
         }
         // Boxed, so that an end takes little memory while it waits.
         match Box::pin(search.copy(replica, Wanted::All)).await {
@@ -200,12 +241,12 @@ async fn after_last_rows(
                     ..end_after(key, end.interval, last)
                 };
                 end.slot = end.slot.max(node.now() + ASKING_LEAD);
-                save(&scraping, key, Some(end)).await;
+                save(scraping, key, Some(end)).await;
             }
             last_rows if last_rows == LastRows::None || !end.is_written => {
                 due.await;
                 let search = Some(search).filter(|_| last_rows != LastRows::None);
-                break DueEnd { key, end, search };
+                break (end, search);
             }
             _ => {}
         }

@@ -13,7 +13,7 @@ use tsdb::Tsdb;
 use super::{service::Service, time_range};
 use crate::{
     error::status,
-    replication::{exemplar_repair, exemplars, last_page, last_rows, ship, successes},
+    replication::{ends, exemplar_repair, exemplars, last_page, last_rows, ship, successes},
 };
 
 /// How often a call checks the targets that it waits for.
@@ -127,6 +127,21 @@ impl Scrapes for Service {
         )
         .await?;
         Ok(Response::new(v1::CopyRowsResponse {}))
+    }
+
+    async fn copy_end(
+        &self,
+        request: Request<v1::CopyEndRequest>,
+    ) -> Result<Response<v1::CopyEndResponse>, Status> {
+        cluster::check_role(&request, Role::Ingester)?;
+        let request = request.into_inner();
+        let end = ends::EndRow {
+            group: GroupKey(request.group),
+            slot: Timestamp::from_millis(request.slot_millis),
+        };
+        end.take(&self.0.replica, &self.caller(request.node)?)
+            .await?;
+        Ok(Response::new(v1::CopyEndResponse {}))
     }
 
     async fn successes(

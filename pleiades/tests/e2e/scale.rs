@@ -103,6 +103,33 @@ async fn scaling_from_three_to_five_ingesters_and_back_loses_no_sample() {
     .await;
 }
 
+/// The ends are due 37 to 67 s after the removal, which is longer than the rest of a scale-in takes.
+#[tokio::test(flavor = "multi_thread")]
+async fn targets_that_were_removed_just_before_a_scale_in_end_on_the_remaining_ingesters() {
+    let dir = tempfile::tempdir().unwrap();
+    let config = dir.path().join("prometheus.yml");
+    let pages = Pages::start().await;
+    fs::write(&config, pages.config(60, "30s")).unwrap();
+    let cluster = start_cluster(dir.path(), &["--discoverers=1", "--ingesters=4"]).await;
+    let api = cluster.api();
+    let shown = async || api.value("count(up{job=\"pages\"}) or vector(0)").await;
+    until("every target is scraped", async || {
+        equal(shown().await?, 60.0)
+    })
+    .await;
+
+    fs::write(&config, "").unwrap();
+    until("the targets are removed", async || {
+        equal(cluster.n_copies().await?, 0)
+    })
+    .await;
+    cluster.local(&["scale", "--ingesters", "2"]).await.unwrap();
+
+    // Without their ends, the series would stay for the lookback of 5 minutes.
+    cluster.local(&["kill", "ingester-0"]).await.unwrap();
+    until("all series have ended", async || equal(shown().await?, 0.0)).await;
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn an_interrupted_scale_does_not_hold_up_the_start_that_it_waited_for() {
     let dir = tempfile::tempdir().unwrap();

@@ -88,7 +88,7 @@ pub(super) async fn run(session: Session, network: Network, seed: u64) {
 
 /// Asks without each of the `ingesters` until an answer is incomplete.
 async fn is_healed(session: &Session, network: &Network, ingesters: Vec<Host>) -> bool {
-    let unsettled = settled::check(session).await.err();
+    let unsettled = settled::check(session, network).await.err();
     let is_settled = unsettled.is_none();
     let (first, has_history) = session.user.with(|seen| {
         seen.unsettled = unsettled;
