@@ -311,7 +311,7 @@ tests:
         exp_alerts: &KubeDaemonSetRolloutStuck
           - exp_labels: {daemonset: cart, namespace: shop, severity: warning}
             exp_annotations: &KubeDaemonSetRolloutStuck-text
-              summary: "DaemonSet shop/cart does not run its current revision on all its nodes"
+              summary: "DaemonSet shop/cart lacks a ready and current pod on some of its nodes"
               description: "Some nodes have an old pod, or none that is ready. Run `kubectl -n shop describe daemonset cart`, and look at the pods on these nodes."
               runbook_url: /runbooks/kubedaemonsetrolloutstuck
       - {alertname: KubeDaemonSetRolloutStuck, eval_time: 35m, exp_alerts: *KubeDaemonSetRolloutStuck}

@@ -1,56 +1,28 @@
 //! Finds what else is unusual on some targets: the metrics that differ from their own past if they have one, and also from other targets or from yesterday.
+mod levels;
 mod shares;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use model::{BUCKET_LABEL, Labels, MatchOp, Matcher, QUANTILE_LABEL, Sample, TimeRange, Timestamp};
-use rules::replay::ReplayError;
+use model::{Labels, Matcher, TimeRange};
 
-use self::shares::{Shares, Shift};
+use self::{
+    levels::{Level, Targets, quantity},
+    shares::Shift,
+};
 use crate::{
     Reference, Related, Result,
-    reader::{DAY, Reader, steps},
+    reader::{DAY, Reader},
     restrict::selector,
 };
 
 /// So many targets stand for each side.
 const MAX_TARGETS: usize = 6;
-/// The most series that the targets of one side may have.
-const MAX_SERIES: usize = 50_000;
 const MAX_RELATED: usize = 12;
 /// The smallest [`distance`] that is named: that of 4 and 5.
 const MIN_DISTANCE: f64 = 1.0 / 9.0;
 /// The most that a change from zero counts: as much as a tenfold one. Otherwise each first blip would lead the list.
 const DISTANCE_FROM_ZERO: f64 = 9.0 / 11.0;
-const COUNTER_SUFFIXES: [&str; 3] = ["_total", "_count", "_sum"];
-/// Metrics that describe a target or a time, and measure nothing.
-const QUIET_SUFFIXES: [&str; 4] = [
-    "_info",
-    "_created",
-    "_timestamp_seconds",
-    "_start_time_seconds",
-];
-
-/// The level of each metric.
-type Levels = BTreeMap<String, Level>;
-
-/// The values of each metric and target over time. Those of counters are rates.
-type Sums<'a> = BTreeMap<(&'a str, &'a str), BTreeMap<Timestamp, f64>>;
-
-/// The values of a metric in some time, each as a mean over targets.
-#[derive(Clone, Copy)]
-struct Level {
-    mean: f64,
-    lowest: f64,
-    highest: f64,
-}
-
-/// What some targets have shown in some time.
-struct Readings {
-    levels: Levels,
-    shares: Shares,
-}
-
 /// The quantities that have changed on the affected targets.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Clues {
@@ -60,11 +32,11 @@ pub(crate) struct Clues {
     pub(crate) n_targets: Option<usize>,
 }
 
-/// A metric, or the share of a label in a counter, that differs from its own past.
+/// A quantity that differs from its own past: the level of a metric, or the share that one label has in a counter.
 #[derive(Clone, Debug)]
 pub(crate) struct Clue {
     pub(crate) metric: String,
-    /// Such as `the rate of calls_total`.
+    /// Its name in a sentence, such as "the rate of `calls_total`".
     pub(crate) quantity: String,
     /// The query of all its series together, in which a search can find labels.
     pub(crate) query: String,
@@ -72,15 +44,6 @@ pub(crate) struct Clue {
     pub(crate) before: f64,
     pub(crate) during: f64,
     score: f64,
-}
-
-/// Some targets. Pods are selected by their names, so that what cAdvisor and kube-state-metrics say about them is included.
-struct Targets {
-    key: &'static str,
-    matchers: Vec<Matcher>,
-    n_targets: usize,
-    /// Whether they stand for what is usual.
-    is_reference: bool,
 }
 
 /// The targets and times that are compared.
@@ -157,7 +120,11 @@ impl Comparison<'_> {
         let shifts = now.shares.shifts(&before.shares, &elsewhere.shares);
         let is_news =
             |shift: &Shift<'_>| !self.established.is_empty() && !self.is_asked(shift.metric);
-        clues.extend(shifts.filter(is_news).map(|shift| affected.clue(&shift)));
+        clues.extend(
+            shifts
+                .filter(is_news)
+                .map(|shift| Clue::of_shift(&affected, &shift)),
+        );
         clues.sort_by(|a, b| b.score.total_cmp(&a.score));
         moved.sort_by(|a, b| b.0.total_cmp(&a.0));
 
@@ -226,177 +193,20 @@ impl Comparison<'_> {
     }
 }
 
-impl Targets {
-    /// Reads all metrics at once and computes their rates here, since `rate` drops the names that tell them apart.
-    fn read(&self, reader: &mut Reader<'_>, time: TimeRange) -> Result<Readings> {
-        let whole =
-            [BUCKET_LABEL, QUANTILE_LABEL, "alertname"].map(|name| Matcher::equal(name, ""));
-        let all = selector("", [&self.matchers[..], &whole].concat());
-        let n_series = reader.count(&all, time.end())?;
-        if n_series > MAX_SERIES {
-            return Err(ReplayError::Failed(format!(
-                "the targets have {n_series} series, and the limit is {MAX_SERIES}"
-            )));
-        }
-        // The comparison drops native histograms and NaN.
-        let steps = steps(time, (8 * MAX_SERIES / n_series.max(1)).min(60));
-        let series = reader.query(&format!("{all} > -Inf"), steps)?;
-        let (mut sums, mut shares) = (Sums::new(), Shares::default());
-        for one in &series {
-            let metric = one.labels.metric_name();
-            // A recorded rate repeats its counter, and is too low on a new pod.
-            if metric.starts_with("scrape_")
-                || (metric.contains(':') && metric.contains("rate"))
-                || (has_totals(metric) && one.labels.get("container").is_none())
-                || QUIET_SUFFIXES.iter().any(|suffix| metric.ends_with(suffix))
-            {
-                continue;
-            }
-            let samples: Vec<Sample> = if is_counter(metric) {
-                one.samples
-                    .windows(2)
-                    .map(|pair| rate(pair[0], pair[1]))
-                    .collect()
-            } else {
-                one.samples.clone()
-            };
-            // The labels of cAdvisor change with each start of a container.
-            if is_counter(metric) && count_of(metric).is_none() && !metric.starts_with("container_")
-            {
-                shares.add(&one.labels, samples.iter().map(|rate| rate.value).sum());
-            }
-            for Sample { at, value } in samples {
-                let of_target = sums
-                    .entry((metric, one.labels.value(self.key)))
-                    .or_default();
-                *of_target.entry(at).or_default() += value;
-            }
-        }
-
-        if self.is_reference {
-            keep_lasting(&mut sums, steps.iter().count());
-        }
-
-        let of_targets = Vec::from_iter(
-            sums.iter()
-                .map(|((metric, _), sums)| (*metric, Level::over_time(sums))),
-        );
-        let mean = |all: &[(&str, Level)]| {
-            (
-                all[0].0.to_owned(),
-                Level::over_targets(all.iter().map(|one| one.1)),
-            )
-        };
-        let means = Levels::from_iter(of_targets.chunk_by(|a, b| a.0 == b.0).map(mean));
-        let level = |(metric, own): (&String, &Level)| {
-            let level = match count_of(metric) {
-                Some(count) => Level::steady(own.mean / means.get(&count)?.mean),
-                None => *own,
-            };
-            level.mean.is_finite().then(|| (metric.clone(), level))
-        };
-        let levels = means.iter().filter_map(level).collect();
-        Ok(Readings { levels, shares })
-    }
-
-    fn clue(&self, shift: &Shift<'_>) -> Clue {
+impl Clue {
+    fn of_shift(targets: &Targets, shift: &Shift<'_>) -> Self {
         let (metric, label) = (shift.metric, Matcher::equal(&shift.label.0, &shift.label.1));
         let quantity = format!("the share of {label} in {metric}");
-        let part = selector(metric, [&self.matchers[..], &[label]].concat());
-        Clue {
+        let part = selector(metric, [&targets.matchers[..], &[label]].concat());
+        Self {
             metric: metric.to_owned(),
             quantity,
-            query: format!("sum(rate({part}[5m])) / {}", self.total(metric, "")),
+            query: format!("sum(rate({part}[5m])) / {}", targets.total(metric, "")),
             before: shift.before,
             during: shift.share,
             score: score(shift.share, shift.before),
         }
     }
-
-    /// Returns the query of a metric's level.
-    fn query(&self, metric: &str, offset: &str) -> String {
-        match count_of(metric) {
-            Some(_) => self.total(metric, offset),
-            None => format!(
-                "avg(sum by ({}) ({}))",
-                self.key,
-                self.series(metric, offset)
-            ),
-        }
-    }
-
-    fn total(&self, metric: &str, offset: &str) -> String {
-        let sum = |metric: &str| format!("sum({})", self.series(metric, offset));
-        match count_of(metric) {
-            Some(count) => format!("{} / {}", sum(metric), sum(&count)),
-            None => sum(metric),
-        }
-    }
-
-    fn series(&self, metric: &str, offset: &str) -> String {
-        let mut matchers = self.matchers.clone();
-        if has_totals(metric) {
-            matchers.extend(Matcher::new(MatchOp::NotEqual, "container", ""));
-        }
-        let selector = selector(metric, matchers);
-        if is_counter(metric) {
-            format!("rate({selector}[5m]{offset})")
-        } else {
-            format!("{selector}{offset}")
-        }
-    }
-}
-
-impl Level {
-    fn over_targets(values: impl ExactSizeIterator<Item = Self>) -> Self {
-        let n = values.len() as f64;
-        let add = |a: Self, b: Self| Self {
-            mean: a.mean + b.mean / n,
-            lowest: a.lowest + b.lowest / n,
-            highest: a.highest + b.highest / n,
-        };
-        values.fold(Self::steady(0.0), add)
-    }
-
-    fn over_time(values: &BTreeMap<Timestamp, f64>) -> Self {
-        let all = values.values().copied();
-        Self {
-            mean: all.clone().sum::<f64>() / values.len() as f64,
-            lowest: all.clone().fold(f64::INFINITY, f64::min),
-            highest: all.fold(f64::NEG_INFINITY, f64::max),
-        }
-    }
-
-    const fn steady(value: f64) -> Self {
-        Self {
-            mean: value,
-            lowest: value,
-            highest: value,
-        }
-    }
-}
-
-/// Removes the targets that were there for less than half of `n_steps`, which say little about what is usual.
-///
-/// cAdvisor marks no ends, so the last values of a deleted pod linger. Such a pod is known by all its counters standing still.
-fn keep_lasting(sums: &mut Sums<'_>, n_steps: usize) {
-    let mut n_alive = BTreeMap::<&str, usize>::new();
-    for ((metric, target), rates) in sums.iter().filter(|((metric, _), _)| is_counter(metric)) {
-        if metric.starts_with("container_") {
-            let n_until_last_rise = rates.values().rposition(|rate| *rate > 0.0);
-            let n = n_alive.entry(target).or_default();
-            *n = n_until_last_rise.map_or(0, |i| i + 1).max(*n);
-        }
-    }
-    sums.retain(|(_, target), values| {
-        let n_alive = n_alive.get(target).copied().unwrap_or(n_steps);
-        2 * values.len().min(n_alive) >= n_steps
-    });
-}
-
-/// Returns true if cAdvisor also reports `metric` for whole pods and machines, without a `container`. A sum would count it twice.
-fn has_totals(metric: &str) -> bool {
-    metric.starts_with("container_") && !metric.starts_with("container_network_")
 }
 
 /// Returns how far `value` is from what is `usual`, from 0 to 1.
@@ -407,41 +217,6 @@ fn score(value: f64, usual: f64) -> f64 {
         1.0
     };
     distance(value, usual).min(most)
-}
-
-/// Names the level of a metric.
-fn quantity(metric: &str) -> String {
-    match metric.strip_suffix("_sum") {
-        Some(observed) => format!("the mean of {observed}"),
-        None if is_counter(metric) => format!("the rate of {metric}"),
-        None => metric.to_owned(),
-    }
-}
-
-fn is_counter(metric: &str) -> bool {
-    !metric.contains(':')
-        && COUNTER_SUFFIXES
-            .iter()
-            .any(|suffix| metric.ends_with(suffix))
-}
-
-/// Returns the name of the count that belongs to the sum of a histogram or summary.
-fn count_of(metric: &str) -> Option<String> {
-    metric
-        .strip_suffix("_sum")
-        .map(|name| format!("{name}_count"))
-}
-
-fn rate(earlier: Sample, later: Sample) -> Sample {
-    let increase = if later.value < earlier.value {
-        later.value
-    } else {
-        later.value - earlier.value
-    };
-    Sample {
-        at: later.at,
-        value: increase / (later.at - earlier.at).as_seconds(),
-    }
 }
 
 /// Returns 0 for equal numbers, and 1 if only one of them is zero.

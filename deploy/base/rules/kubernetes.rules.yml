@@ -280,7 +280,7 @@ groups:
         keep_firing_for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} does not run its current revision on all its nodes"
+          summary: "DaemonSet {{ $labels.namespace }}/{{ $labels.daemonset }} lacks a ready and current pod on some of its nodes"
           description: >-
             Some nodes have an old pod, or none that is ready.
             Run `kubectl -n {{ $labels.namespace }} describe daemonset {{ $labels.daemonset }}`, and look at the pods on these nodes.

@@ -1,7 +1,9 @@
 // Active alerts with their rules, most urgent first.
 import { get, type Labels } from "./api";
 import { when } from "./clock";
+import { quantity, type Unit } from "./format";
 import { labelsKey, matchesLabels } from "./labels";
+import { parseValue } from "./promql";
 import { isMuted, routing, type Route } from "./routing";
 import type { Alert, Rule, RuleGroup, RuleGroups } from "./rules";
 import { thresholdOf, type Threshold } from "./threshold";
@@ -53,4 +55,9 @@ export function isOfAlert(alert: Alert): (labels: Labels) => boolean {
 /** Says that only `keep_firing_for` holds an alert. Its annotations are those of the last evaluation at which the condition was true. */
 export function recoveryText({ keepFiringSince }: Alert): string | undefined {
   return keepFiringSince && `Its condition has been false since ${when(Date.parse(keepFiringSince) / 1000)}. It keeps firing in case that changes.`;
+}
+
+/** An alert that only `keep_firing_for` holds still has the value from before its recovery. */
+export function valueText({ value, keepFiringSince }: Alert, unit: Unit): string {
+  return `${keepFiringSince ? "was " : ""}${quantity(parseValue(value), unit)}`;
 }

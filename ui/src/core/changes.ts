@@ -36,12 +36,20 @@ const JUMP = { series: 500, factor: 1.25 };
 const ROLLOUTS = `max by (namespace, replicaset) (last_over_time(kube_replicaset_created[1d])) * on (namespace, replicaset) group_right ()
   group by (namespace, replicaset, owner_name) (last_over_time(kube_replicaset_owner{owner_kind="Deployment"}[1d]))`;
 
+const replicas = (offset: number): string => `max by (namespace, replicaset) (kube_replicaset_spec_replicas offset ${offset}s)
+  * on (namespace, replicaset) group_left (owner_name) group by (namespace, replicaset, owner_name) (kube_replicaset_owner{owner_kind="Deployment"})`;
+/** A rollback creates no ReplicaSet. It scales an old one up from zero, while another one of the Deployment has replicas. */
+const ROLLBACKS = `${replicas(0)} > 0 and ${replicas(STEP)} == 0 and on (namespace, owner_name) ${replicas(STEP)} > 0
+  and on (namespace, replicaset) kube_replicaset_created < time() - ${2 * STEP}`;
+
 /** Returns the changes up to `time`, newest first. */
 export async function loadChanges(time: number, signal: AbortSignal): Promise<Change[]> {
   const since = Math.round(time - DAY);
-  const overDay = async (query: string) => (await optional(overTime(query, aligned({ start: since, end: time }, STEP), STEP, signal), signal))?.data.result ?? [];
-  const [rollouts, starts, versions, sizes, members = []] = await Promise.all([
+  const overDay = async (query: string, end = time) => (await optional(overTime(query, aligned({ start: since, end }, STEP), STEP, signal), signal))?.data.result ?? [];
+  const [rollouts, rollbacks, starts, versions, sizes, members = []] = await Promise.all([
     numbers(`${ROLLOUTS} > ${since}`, time, signal),
+    // The step after the present shows a rollback at once.
+    overDay(ROLLBACKS, time + STEP),
     numbers(`max by (job, instance, pod) (process_start_time_seconds) > ${since}`, time, signal),
     overDay("max(pleiades_discoverer_config_version)"),
     overDay("sum by (job) (scrape_samples_post_metric_relabeling)"),
@@ -51,6 +59,7 @@ export async function loadChanges(time: number, signal: AbortSignal): Promise<Ch
   const isRolledOut = (pod: string, at: number) => rollouts.some(({ labels, value }) => pod.startsWith(`${labels["owner_name"]}-`) && Math.abs(at - value) < STEP);
   return [
     ...rollouts.map(({ labels, value }) => ({ at: value, text: `${labels["owner_name"]} started a rollout`, more: `in ${labels["namespace"]}`, names: [labels["owner_name"]], namespace: labels["namespace"], isNamed: true })),
+    ...rollbacks.flatMap((series) => rollbacksOf(series, time)),
     ...startsOf(processes.filter(({ instance, at }) => !isRolledOut(instance, at))),
     ...versions.flatMap(records).map(({ at }) => ({ at, isRough: true, text: "the configuration changed", isNamed: false })),
     ...sizes.flatMap(newSeries),
@@ -84,6 +93,10 @@ export function newSeries(sizes: Series): Change[] {
   return records(sizes)
     .filter(({ value, before }) => value - before >= JUMP.series && value >= before * JUMP.factor)
     .map(({ at, value, before }) => ({ at, isRough: true, text: `${sizes.metric["job"]} added ${short(value - before)} series`, more: `It had ${short(before)} before`, isNamed: true, isEffect: true, page: "cardinality" }));
+}
+
+function rollbacksOf({ metric: { owner_name: name, namespace }, values = [] }: Series, time: number): Change[] {
+  return values.map(([at]) => ({ at: Math.min(at, time), isRough: true, text: `${name} returned to an earlier revision`, more: `in ${namespace}`, names: [name], namespace, isNamed: true }));
 }
 
 /** Returns the ingesters that joined, left or became unhealthy. */

@@ -75,9 +75,10 @@ impl Surroundings {
             Some(SubjectKind::Volume) | None => {}
         }
         this.add_what_pods_have(reader, at)?;
-        if let Some(workload) = &this.workload {
-            let owned = workload.pods(reader, at)?;
-            this.bind("owned", &listed(reader, &owned));
+        let peers = listed(reader, &(&this.pods | &this.neighbours));
+        this.bind("peers", &peers);
+        if this.workload.is_some() {
+            this.bind("owned", &peers);
         }
         this.add_earlier_pods(reader, window.start())?;
         this.add_nodes(reader, kind == Some(SubjectKind::Node), at)?;

@@ -6,6 +6,7 @@
 //! |---|---|
 //! | `$pods` | the pod, or the pods of the workload, claim or targets |
 //! | `$owned`, `$earlier` | all pods of their workload, and those that it had an hour before the alert |
+//! | `$peers` | the same as `$owned`, or as `$pods` if no workload is known |
 //! | `$pending` | those of these pods that have no node |
 //! | `$nodes`, `$machines` | the node, or the nodes of these pods, by `node` and by `instance` |
 //! | `$guests` | the pods on a node that is the subject |
@@ -28,7 +29,7 @@
 //! | `since`, `at` | when the query began to have this result, with that word before it |
 //! | `is_older` | is set if that is unknown, since the result is as old as the window or the data |
 //! | `time` | the value of the result as a time |
-//! | `series` | the label `metric` as a name, with those other labels that name no pod or target |
+//! | `series` | a selector of the result, such as `wal_bytes{slot="cdc"}`, for a query that copies the metric's name into the label `metric` |
 //! | `error`, `mounts` | the error of a target's last scrape, and the pods of a claim |
 use self::Weight::{Cause, Change, Detail, Routine, Symptom};
 use crate::SubjectKind::{self, Job, Node, Pod, Target, Volume, Workload};
@@ -239,13 +240,16 @@ pub(super) const TABLE: &[Row] = &[
            / sum by (namespace, pod, container) (rate(container_cpu_cfs_periods_total{$pods,container!=""}[5m])) > 0.25"#,
         "The container {{$labels.container}} of {{$labels.pod}} was held back by its CPU limit in {{humanizePercentage $value}} of the periods of the last five minutes.").on(SLOWNESS),
     row(Change, PODS,
-        r#"max by (namespace, container, image) (label_replace({__name__=~"kube_pod_(init_)?container_info",$pods}, "image", "$1", "image_spec", "(.+)"))
+        r#"count by (namespace, container, image) (max by (namespace, pod, container, image) (label_replace({__name__=~"kube_pod_(init_)?container_info",$peers}, "image", "$1", "image_spec", "(.+)")))
+           / on (namespace, container) group_left () count by (namespace, container) (max by (namespace, pod, container) ({__name__=~"kube_pod_(init_)?container_info",$peers}))
+           and on (namespace, container, image) label_replace({__name__=~"kube_pod_(init_)?container_info",$pods} @ $end, "image", "$1", "image_spec", "(.+)")
            unless on (namespace, container, image) label_replace({__name__=~"kube_pod_(init_)?container_info",$earlier} @ $begin, "image", "$1", "image_spec", "(.+)")
            and on (namespace, container) {__name__=~"kube_pod_(init_)?container_info",$earlier} @ $begin"#,
-        "The image of {{$labels.container}} changed to {{$labels.image}} {{$labels.at}}."),
+        "The image of {{$labels.container}} changed to {{$labels.image}} {{$labels.at}}{{if lt $value 1.0}}, so far in {{humanizePercentage $value}} of the pods{{end}}."),
     row(Change, PODS,
-        r#"max by (namespace, container, resource) ({__name__=~"kube_pod_(init_)?container_resource_limits",$pods}) < on (namespace, container, resource)
-           min by (namespace, container, resource) ({__name__=~"kube_pod_(init_)?container_resource_limits",$earlier} @ $begin)"#,
+        r#"min by (namespace, container, resource) ({__name__=~"kube_pod_(init_)?container_resource_limits",$peers})
+           == max by (namespace, container, resource) ({__name__=~"kube_pod_(init_)?container_resource_limits",$pods} @ $end)
+           < min by (namespace, container, resource) ({__name__=~"kube_pod_(init_)?container_resource_limits",$earlier} @ $begin)"#,
         "The {{$labels.resource}} limit of {{$labels.container}} was lowered to {{humanize $value}} {{$labels.at}}."),
     // Leader elections change their ConfigMaps all the time.
     row(Change, PODS,
@@ -356,7 +360,7 @@ mod tests {
                 .replace("$begin", "0")
                 .replace("$end", "60");
             for name in
-                "pods owned earlier pending nodes machines guests filesystems claims workload owner targets namespace"
+                "pods owned peers earlier pending nodes machines guests filesystems claims workload owner targets namespace"
                     .split(' ')
             {
                 query = query.replace(&format!("${name}"), r#"a="b""#);

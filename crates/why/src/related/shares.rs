@@ -3,8 +3,9 @@ use std::collections::BTreeMap;
 
 use model::{Labels, METRIC_NAME};
 
-/// A label counts from this share of its counter on, if that is this many times its usual share.
+/// A label with a smaller share of its counter is no shift.
 const MIN_SHARE: f64 = 0.1;
+/// Neither is one whose share has grown by a smaller factor.
 const MIN_FACTOR: f64 = 4.0;
 
 /// A name and a value.

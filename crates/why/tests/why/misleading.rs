@@ -216,3 +216,43 @@ fn a_rule_may_remove_a_label_of_its_result() {
     assert_eq!(facts.warnings, [""; 0]);
     assert_eq!(facts.annotations.value("summary"), "it is Pending");
 }
+
+#[test]
+fn a_change_of_a_pod_has_the_time_and_the_extent_of_its_workload() {
+    let headline = |pod: &str, minutes: [i64; 2], metric: &str, [old, new]: [(&str, i32); 2]| {
+        let world = cluster();
+        for (n, minute) in [1, 2].into_iter().zip(minutes) {
+            let own = format!("namespace='shop',pod='search-{n}',container='app'");
+            let before = format!("{metric}{{{own},{}}} {}x{} _", old.0, old.1, minute - 1);
+            world.load_from(0, &before);
+            world.load_from(minute, &format!("{metric}{{{own},{}}} {}x20", new.0, new.1));
+        }
+        let own = format!("namespace='shop',pod='{pod}'");
+        world.step("errors", &own, 0, 1);
+        let known = facts(world, "errors > 0", &own).known;
+        let change = known.iter().find(|fact| fact.text.contains(" of app "));
+        change.map(|fact| short(&fact.text)).unwrap_or_default()
+    };
+    let image = |pod, minutes| {
+        let images = [("image='v1'", 1), ("image='v2'", 1)];
+        headline(pod, minutes, "kube_pod_container_info", images)
+    };
+
+    assert_eq!(
+        image("search-2", [60, 65]),
+        "The image of app changed to v2 at 01:00."
+    );
+    assert_eq!(
+        image("search-1", [60, 100]),
+        "The image of app changed to v2 at 01:00, so far in 50% of the pods."
+    );
+    assert_eq!(image("search-2", [60, 100]), "");
+
+    let limits = [("resource='cpu'", 4), ("resource='cpu'", 2)];
+    let limit = |pod, minutes| headline(pod, minutes, "kube_pod_container_resource_limits", limits);
+    assert_eq!(
+        limit("search-2", [60, 65]),
+        "The cpu limit of app was lowered to 2 at 01:00."
+    );
+    assert_eq!(limit("search-2", [60, 100]), "");
+}

@@ -1,12 +1,11 @@
 // Active alerts, then those that ended since yesterday, with the days on which they fired.
 import { useState } from "preact/hooks";
-import { isUrgent, identifyingLabels, type ActiveAlert } from "../../core/alerts";
+import { isUrgent, identifyingLabels, valueText, type ActiveAlert } from "../../core/alerts";
 import type { Labels } from "../../core/api";
 import { clock, DAY } from "../../core/clock";
-import { duration, elapsed, exactQuantity, quantity } from "../../core/format";
+import { duration, elapsed, exactQuantity } from "../../core/format";
 import { labelsKey } from "../../core/labels";
 import { areFresh, type Loaded } from "../../core/load";
-import { parseValue } from "../../core/promql";
 import { now } from "../../core/range";
 import { muteText, routingLoader, type Route } from "../../core/routing";
 import { unitOf } from "../../core/units";
@@ -109,7 +108,7 @@ function ActiveRow({ alert, rule, route, level, threshold, firing, end }: Active
           </button>
         </td>
         <td class="num">
-          <b>{quantity(parseValue(alert.value), unit)}</b>
+          <b>{valueText(alert, unit)}</b>
         </td>
         <td class="quiet wide-only">{threshold && `${threshold.operator} ${exactQuantity(threshold.limit, unit)}`}</td>
         <td class="num wide-only">

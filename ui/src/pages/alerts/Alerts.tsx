@@ -83,7 +83,7 @@ function Sentence({ active, history, nRules, rules }: { active: ActiveAlert[]; h
   if (active.length === 0) return <GoodAnswer of={[rules]} whether="anything fires" more={more}>Nothing fires.</GoodAnswer>;
   const parts = [
     urgent > 0 ? count(urgent, "alert needs you", "alerts need you") : areFresh(rules) && "no alert is urgent",
-    warnings > 0 && count(warnings, "warns", "warn"),
+    warnings > 0 && count(warnings, "of low severity fires", "of low severity fire"),
     pending > 0 && count(pending, "is pending", "are pending"),
     muted > 0 && count(muted, "is muted", "are muted"),
   ];

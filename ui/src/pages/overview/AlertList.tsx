@@ -1,9 +1,9 @@
 // The active alerts with the value beside its limit.
-import { isOfAlert, identifyingLabels, recoveryText, type ActiveAlert } from "../../core/alerts";
-import { duration, elapsed, quantity, whole } from "../../core/format";
+import { isOfAlert, identifyingLabels, recoveryText, valueText, type ActiveAlert } from "../../core/alerts";
+import { duration, elapsed, whole } from "../../core/format";
 import { useLoad, type Loaded } from "../../core/load";
 import { link } from "../../core/place";
-import { overTime, parseValue, valuesOf } from "../../core/promql";
+import { overTime, valuesOf } from "../../core/promql";
 import { now, view } from "../../core/range";
 import { aligned, niceStep } from "../../core/step";
 import { exploreLink, type Subject, type Subjects } from "../../core/subjects";
@@ -57,8 +57,7 @@ function Row({ row, isWaiting }: { row: Fold<ActiveAlert>; isWaiting: boolean })
   const values = useLoad(JSON.stringify([expression, range, alert.labels]), async (signal) => {
     const { data } = await overTime(expression, range, step, signal);
     const own = data.result.find(({ metric }) => isOfAlert(alert)(metric));
-    const values = own ? valuesOf(own, range, step) : [];
-    return values.slice(Math.max(values.findIndex((value) => value !== null), 0));
+    return own ? valuesOf(own, range, step) : [];
   }).data;
   const unit = unitOf(expression);
   const since = Date.now() / 1000 - Date.parse(alert.activeAt) / 1000;
@@ -90,7 +89,7 @@ function Row({ row, isWaiting }: { row: Fold<ActiveAlert>; isWaiting: boolean })
         <p class="cut">{row.alerts.every((one) => summaryOf(one) === text) ? text : `The oldest: ${text}`}</p>
       </div>
       {values ? <Spark values={values} limit={threshold?.limit} width={150} height={28} /> : <span class="spark" />}
-      <span class="num">{quantity(parseValue(alert.value), unit)}</span>
+      <span class="num">{valueText(alert, unit)}</span>
       <span class="num second since">{isPending ? `${elapsed(since)} of ${duration(rule.duration ?? 0)}` : elapsed(since)}</span>
       <a class={`button ${level === "now" ? "" : "plain"}`} href={missing ? link("targets", { missing }) : whyLink(alertQuestion(alert.labels))}>
         Look into it

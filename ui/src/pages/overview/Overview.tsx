@@ -109,7 +109,7 @@ function Sentence({ active, jobs, trouble, lacksRules, basis }: { active: Active
   const targets = down > 0 ? `${count(down, "target")} of ${list(failing.map(({ name }) => name), 3, "other jobs")} cannot be scraped.` : "";
   if (urgent.length === 0) {
     const firing = active.filter(({ alert }) => alert.state === "firing").length;
-    const soon = firing > 0 ? `${capital(count(firing, "warning"))} ${firing === 1 ? "fires" : "fire"}.` : "";
+    const soon = firing > 0 ? `${capital(count(firing, "alert of low severity fires", "alerts of low severity fire"))}.` : "";
     if (down > 0 || trouble) return <Answer more={soon}>{capital(targets) || trouble}</Answer>;
     const good = lacksRules ? "There are no rules, so nothing can fire." : "Nothing needs you.";
     return <GoodAnswer of={basis} whether="anything needs you" besides={soon} more={allScrapedText(all)}>{good}</GoodAnswer>;

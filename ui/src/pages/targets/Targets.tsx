@@ -128,7 +128,8 @@ function Sentence({ all, failing, nEmpty, doubt, basis }: { all: Target[]; faili
   if (all.length === 0 && teamName.value) return <GoodAnswer {...good} besides={doubt}>{allScrapedText(0)}</GoodAnswer>;
   if (all.length === 0) return <GoodAnswer {...good} besides={doubt} more="To scrape something, add a job to the configuration.">Pleiades has no targets.</GoodAnswer>;
   if (nUp === all.length) return <GoodAnswer {...good} besides={nEmpty > 0 && `${capital(count(nEmpty, "job has", "jobs have"))} no targets.`}>{allScrapedText(nUp)}</GoodAnswer>;
-  const jobs = list([...new Set(down.map(({ labels, scrapePool }) => labels["job"] ?? scrapePool))], 3, "other jobs");
+  // Relabeling may give the targets of one job of the table many values of the label `job`.
+  const jobs = list([...new Set(down.map(({ labels, scrapePool }) => labels["job"] ?? scrapePool))], 3);
   const who = first && down.length === 1 ? `${nameOf(first)} fails` : `${capital(count(down.length, "target"))} of ${jobs} fail`;
   if (first && !areFresh(...basis)) return <Answer>{who}.</Answer>;
   return (

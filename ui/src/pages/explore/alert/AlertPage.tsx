@@ -41,6 +41,8 @@ function Explanation(): JSX.Element {
     };
   }, [range?.start, range?.end]);
   if (!facts) return asked.error ? <NoExplanation error={asked.error} /> : <Unloaded of={asked} />;
+  // The search looks inside of `absent`, so its graph falls when the alert begins.
+  const title = facts.condition[0]?.operator === "absent" ? `The series that ${facts.name} expects` : facts.name;
   return (
     <div class="findings">
       {asked.data && <Freshness of={asked} about="The facts" />}
@@ -50,7 +52,7 @@ function Explanation(): JSX.Element {
         {search.error ? (
           <p class="quiet">The search for labels failed. {capital(search.error.message)}</p>
         ) : search.data ? (
-          <SearchResult title={facts.name} findings={search.data.findings} loaded={search} knownWarnings={facts.warnings} />
+          <SearchResult title={title} findings={search.data.findings} loaded={search} knownWarnings={facts.warnings} />
         ) : (
           <p class="quiet" role="status">
             Searching for labels that explain the alert.

@@ -31,6 +31,7 @@ export function RelatedCards({ findings: { related, causes }, range }: { finding
             {reference === "yesterday" ? "yesterday" : "other targets"}
           </span>
         )}
+        <span class="quiet">The figures are means over the time of the change.</span>
       </p>
       <div class="cards">
         {related.map((one) => (

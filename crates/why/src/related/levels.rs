@@ -1,0 +1,246 @@
+//! Reads the level of each metric that some targets have, and writes the queries that show these levels.
+use std::collections::BTreeMap;
+
+use model::{BUCKET_LABEL, MatchOp, Matcher, QUANTILE_LABEL, Sample, TimeRange, Timestamp};
+use rules::replay::ReplayError;
+
+use super::shares::Shares;
+use crate::{
+    Result,
+    reader::{Reader, steps},
+    restrict::selector,
+};
+
+/// The most series that the targets of one side may have.
+const MAX_SERIES: usize = 50_000;
+const COUNTER_SUFFIXES: [&str; 3] = ["_total", "_count", "_sum"];
+/// Metrics that describe a target or a time, and measure nothing.
+const QUIET_SUFFIXES: [&str; 4] = [
+    "_info",
+    "_created",
+    "_timestamp_seconds",
+    "_start_time_seconds",
+];
+
+/// The level of each metric.
+pub(super) type Levels = BTreeMap<String, Level>;
+
+/// The values of each metric and target over time. Those of counters are rates.
+type Sums<'a> = BTreeMap<(&'a str, &'a str), BTreeMap<Timestamp, f64>>;
+
+/// The values of a metric in some time, each as a mean over targets.
+#[derive(Clone, Copy)]
+pub(super) struct Level {
+    pub(super) mean: f64,
+    pub(super) lowest: f64,
+    pub(super) highest: f64,
+}
+
+/// What some targets have shown in some time.
+pub(super) struct Readings {
+    pub(super) levels: Levels,
+    pub(super) shares: Shares,
+}
+
+/// Some targets. Pods are selected by their names, so that what cAdvisor and kube-state-metrics say about them is included.
+pub(super) struct Targets {
+    pub(super) key: &'static str,
+    pub(super) matchers: Vec<Matcher>,
+    pub(super) n_targets: usize,
+    /// Whether they stand for what is usual.
+    pub(super) is_reference: bool,
+}
+
+impl Targets {
+    /// Reads all metrics at once and computes their rates here, since `rate` drops the names that tell them apart.
+    pub(super) fn read(&self, reader: &mut Reader<'_>, time: TimeRange) -> Result<Readings> {
+        let whole =
+            [BUCKET_LABEL, QUANTILE_LABEL, "alertname"].map(|name| Matcher::equal(name, ""));
+        let all = selector("", [&self.matchers[..], &whole].concat());
+        let n_series = reader.count(&all, time.end())?;
+        if n_series > MAX_SERIES {
+            return Err(ReplayError::Failed(format!(
+                "the targets have {n_series} series, and the limit is {MAX_SERIES}"
+            )));
+        }
+        // The comparison drops native histograms and NaN.
+        let steps = steps(time, (8 * MAX_SERIES / n_series.max(1)).min(60));
+        let series = reader.query(&format!("{all} > -Inf"), steps)?;
+        let (mut sums, mut shares) = (Sums::new(), Shares::default());
+        for one in &series {
+            let metric = one.labels.metric_name();
+            // A recorded rate repeats its counter, and is too low on a new pod.
+            if metric.starts_with("scrape_")
+                || (metric.contains(':') && metric.contains("rate"))
+                || (has_totals(metric) && one.labels.get("container").is_none())
+                || QUIET_SUFFIXES.iter().any(|suffix| metric.ends_with(suffix))
+            {
+                continue;
+            }
+            let samples: Vec<Sample> = if is_counter(metric) {
+                one.samples
+                    .windows(2)
+                    .map(|pair| rate(pair[0], pair[1]))
+                    .collect()
+            } else {
+                one.samples.clone()
+            };
+            // The labels of cAdvisor change with each start of a container.
+            if is_counter(metric) && count_of(metric).is_none() && !metric.starts_with("container_")
+            {
+                shares.add(&one.labels, samples.iter().map(|rate| rate.value).sum());
+            }
+            for Sample { at, value } in samples {
+                let of_target = sums
+                    .entry((metric, one.labels.value(self.key)))
+                    .or_default();
+                *of_target.entry(at).or_default() += value;
+            }
+        }
+
+        if self.is_reference {
+            keep_lasting(&mut sums, steps.iter().count());
+        }
+
+        let of_targets = Vec::from_iter(
+            sums.iter()
+                .map(|((metric, _), sums)| (*metric, Level::over_time(sums))),
+        );
+        let mean = |all: &[(&str, Level)]| {
+            (
+                all[0].0.to_owned(),
+                Level::over_targets(all.iter().map(|one| one.1)),
+            )
+        };
+        let means = Levels::from_iter(of_targets.chunk_by(|a, b| a.0 == b.0).map(mean));
+        let level = |(metric, own): (&String, &Level)| {
+            let level = match count_of(metric) {
+                Some(count) => Level::steady(own.mean / means.get(&count)?.mean),
+                None => *own,
+            };
+            level.mean.is_finite().then(|| (metric.clone(), level))
+        };
+        let levels = means.iter().filter_map(level).collect();
+        Ok(Readings { levels, shares })
+    }
+
+    /// Returns the query of a metric's level.
+    pub(super) fn query(&self, metric: &str, offset: &str) -> String {
+        match count_of(metric) {
+            Some(_) => self.total(metric, offset),
+            None => format!(
+                "avg(sum by ({}) ({}))",
+                self.key,
+                self.series(metric, offset)
+            ),
+        }
+    }
+
+    pub(super) fn total(&self, metric: &str, offset: &str) -> String {
+        let sum = |metric: &str| format!("sum({})", self.series(metric, offset));
+        match count_of(metric) {
+            Some(count) => format!("{} / {}", sum(metric), sum(&count)),
+            None => sum(metric),
+        }
+    }
+
+    fn series(&self, metric: &str, offset: &str) -> String {
+        let mut matchers = self.matchers.clone();
+        if has_totals(metric) {
+            matchers.extend(Matcher::new(MatchOp::NotEqual, "container", ""));
+        }
+        let selector = selector(metric, matchers);
+        if is_counter(metric) {
+            format!("rate({selector}[5m]{offset})")
+        } else {
+            format!("{selector}{offset}")
+        }
+    }
+}
+
+impl Level {
+    fn over_targets(values: impl ExactSizeIterator<Item = Self>) -> Self {
+        let n = values.len() as f64;
+        let add = |a: Self, b: Self| Self {
+            mean: a.mean + b.mean / n,
+            lowest: a.lowest + b.lowest / n,
+            highest: a.highest + b.highest / n,
+        };
+        values.fold(Self::steady(0.0), add)
+    }
+
+    fn over_time(values: &BTreeMap<Timestamp, f64>) -> Self {
+        let all = values.values().copied();
+        Self {
+            mean: all.clone().sum::<f64>() / values.len() as f64,
+            lowest: all.clone().fold(f64::INFINITY, f64::min),
+            highest: all.fold(f64::NEG_INFINITY, f64::max),
+        }
+    }
+
+    const fn steady(value: f64) -> Self {
+        Self {
+            mean: value,
+            lowest: value,
+            highest: value,
+        }
+    }
+}
+
+/// Removes the targets that were there for less than half of `n_steps`, which say little about what is usual.
+///
+/// cAdvisor marks no ends, so the last values of a deleted pod linger. Such a pod is known by all its counters standing still.
+fn keep_lasting(sums: &mut Sums<'_>, n_steps: usize) {
+    let mut n_alive = BTreeMap::<&str, usize>::new();
+    for ((metric, target), rates) in sums.iter().filter(|((metric, _), _)| is_counter(metric)) {
+        if metric.starts_with("container_") {
+            let n_until_last_rise = rates.values().rposition(|rate| *rate > 0.0);
+            let n = n_alive.entry(target).or_default();
+            *n = n_until_last_rise.map_or(0, |i| i + 1).max(*n);
+        }
+    }
+    sums.retain(|(_, target), values| {
+        let n_alive = n_alive.get(target).copied().unwrap_or(n_steps);
+        2 * values.len().min(n_alive) >= n_steps
+    });
+}
+
+/// Returns true if cAdvisor also reports `metric` for whole pods and machines, without a `container`. A sum would count it twice.
+fn has_totals(metric: &str) -> bool {
+    metric.starts_with("container_") && !metric.starts_with("container_network_")
+}
+
+/// Names the level of a metric.
+pub(super) fn quantity(metric: &str) -> String {
+    match metric.strip_suffix("_sum") {
+        Some(observed) => format!("the mean of {observed}"),
+        None if is_counter(metric) => format!("the rate of {metric}"),
+        None => metric.to_owned(),
+    }
+}
+
+fn is_counter(metric: &str) -> bool {
+    !metric.contains(':')
+        && COUNTER_SUFFIXES
+            .iter()
+            .any(|suffix| metric.ends_with(suffix))
+}
+
+/// Returns the name of the count that belongs to the sum of a histogram or summary.
+fn count_of(metric: &str) -> Option<String> {
+    metric
+        .strip_suffix("_sum")
+        .map(|name| format!("{name}_count"))
+}
+
+fn rate(earlier: Sample, later: Sample) -> Sample {
+    let increase = if later.value < earlier.value {
+        later.value
+    } else {
+        later.value - earlier.value
+    };
+    Sample {
+        at: later.at,
+        value: increase / (later.at - earlier.at).as_seconds(),
+    }
+}
