@@ -152,6 +152,7 @@ impl Entry {
             histograms: within(&series.histograms, range, |sample| sample.at),
             starts: Vec::new(),
             omitted: Vec::new(),
+            columns: None,
         };
         let cached = self.series.iter().map(in_range);
         join(cached.filter(|series| !series.is_empty()).chain(later))

@@ -197,6 +197,7 @@ fn evaluate(
                             windows: selection.windows,
                             labels: None,
                             is_read_once: true,
+                            takes_columns: false,
                         },
                         days,
                     )?

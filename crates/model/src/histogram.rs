@@ -24,6 +24,7 @@ mod bucket;
 mod buckets;
 mod check;
 mod classic;
+mod columns;
 mod count;
 mod custom;
 mod reset;
@@ -39,6 +40,7 @@ pub use bucket::Bucket;
 pub use buckets::{Buckets, Span, SpansError};
 pub use check::HistogramError;
 pub use classic::{ClassicError, ClassicHistogram};
+pub use columns::{Bounds, Field, HistogramColumns};
 pub use count::Count;
 pub use reset_hint::{detect_resets, reset_hint_after};
 pub use trim::Trim;
@@ -146,6 +148,14 @@ impl<N: Count> Histogram<N> {
 }
 
 impl Histogram {
+    /// The [`Self::n_samples`] of a histogram without buckets.
+    pub const MIN_SAMPLES: usize = 11;
+
+    /// Returns the size in the unit of a query's sample limit: its bytes divided by the 16 bytes of a float sample.
+    pub fn n_samples(&self) -> usize {
+        (self.n_bytes() + 8) / 16
+    }
+
     /// Returns true if the histogram is a staleness marker.
     pub fn is_stale(&self) -> bool {
         is_stale_nan(self.sum)

@@ -100,6 +100,9 @@ pub struct Series {
     pub starts: Vec<StartTimestamp>,
     /// The samples that a read for [`Windows`](crate::Windows) has left out, oldest first.
     pub omitted: Vec<OmittedSamples>,
+    /// Only a read that asks for it has this form: `samples` are the sums of histograms, and these are their other numbers.
+    /// Staleness markers have none.
+    pub columns: Option<Box<crate::histogram::HistogramColumns>>,
 }
 
 impl Series {
@@ -191,6 +194,7 @@ impl Series {
             histograms: Vec::new(),
             starts: Vec::new(),
             omitted: Vec::new(),
+            columns: None,
         }
     }
 

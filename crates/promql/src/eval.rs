@@ -12,6 +12,7 @@ mod aggregate;
 pub(crate) mod arithmetic;
 mod binary;
 mod column;
+mod dense;
 mod edges;
 pub(crate) mod functions;
 mod grid;
@@ -194,16 +195,12 @@ impl<'a> Evaluator<'a> {
             VectorOp::Map(f, arg) => {
                 self.map_columns(arg, grid, &|column| column.map_floats(f), sink)
             }
-            VectorOp::MapHistograms(f, arg) => {
-                let to_floats = |column: &mut Column| {
-                    let mut floats = Column::over(column.span());
-                    for (i, histogram) in column.histograms() {
-                        floats.set_float(i, f(histogram));
-                    }
-                    *column = floats;
-                };
-                self.map_columns(arg, grid, &to_floats, sink)
-            }
+            VectorOp::MapHistograms(f, arg) => self.map_columns(
+                arg,
+                grid,
+                &|column| *column = column.of_histograms(*f),
+                sink,
+            ),
             VectorOp::Negate(arg) => self.map_columns(arg, grid, &Column::negate, sink),
             VectorOp::Clamp { arg, min, max } => {
                 self.clamp(arg, [min.as_ref(), max.as_ref()], grid, sink)

@@ -112,6 +112,8 @@ pub struct Plan {
     n_selectors: Vec<usize>,
     /// The number of matchers of each selection that the query has. Joins have implied the further ones.
     n_written: Vec<usize>,
+    /// The selections that a `rate` or `increase` reads.
+    rate_selections: Vec<usize>,
     pub(crate) root: Root,
 }
 
@@ -160,6 +162,7 @@ pub fn plan(expr: &Expr, steps: Steps, options: &QueryOptions) -> Result<Plan, E
             || planner.uses_range.get()
             || options.delayed_name_removal),
         n_written,
+        rate_selections: planner.rate_selections,
         n_selectors: planner.selections.n_selectors,
         selections: planner.selections.list,
         steps,

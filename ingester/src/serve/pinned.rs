@@ -318,6 +318,7 @@ impl PinnedQuery {
             windows: self.windows[side],
             labels: labels.as_deref(),
             is_read_once,
+            takes_columns: plan.takes_histogram_columns(side),
         };
         let groups = Groups {
             selection,

@@ -115,6 +115,14 @@ impl<N: Count> Buckets<N> {
         }
     }
 
+    /// Returns no buckets, with room for `n`.
+    pub(super) fn with_capacity(n: usize) -> Self {
+        Self {
+            runs: Runs::new(),
+            counts: Vec::with_capacity(n),
+        }
+    }
+
     /// Creates consecutive buckets from index `first` on.
     pub fn from_first(first: i32, counts: Vec<N>) -> Self {
         let length = counts.len() as u32;
@@ -297,7 +305,7 @@ impl<N: Count> Buckets<N> {
 
     /// Appends consecutive buckets from the index `first` on.
     #[inline]
-    fn push(&mut self, first: i32, counts: &[N]) {
+    pub(super) fn push(&mut self, first: i32, counts: &[N]) {
         let length = counts.len() as u32;
         match self.runs.last_mut() {
             Some(last) if last.end() == i64::from(first) => last.length += length,

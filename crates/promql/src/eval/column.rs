@@ -1,9 +1,9 @@
 //! The values of one series at the steps of a grid.
-use std::{borrow::Cow, ops::Range, sync::Arc};
+use std::{borrow::Cow, cell::OnceCell, ops::Range, sync::Arc};
 
 use model::{Histogram, Labels, Value};
 
-use super::{EvalResult, step_set::StepSet, step_vec::StepVec};
+use super::{EvalResult, dense::DenseHistograms, step_set::StepSet, step_vec::StepVec};
 use crate::error::EvalError;
 
 /// Columns that span more steps than this are charged for steps without a value too, see [`Column::size`].
@@ -51,8 +51,34 @@ pub(crate) struct Column {
 /// The histograms of a column. No step has both a float and a histogram.
 #[derive(Clone, Debug, Default)]
 struct Histograms {
-    by_step: StepVec<Option<Arc<Histogram>>>,
+    /// Made from `dense` when an operator needs single histograms.
+    by_step: OnceCell<ByStep>,
+    /// The same histograms, until they are changed.
+    dense: Option<DenseHistograms>,
     steps: StepSet,
+}
+
+type ByStep = StepVec<Option<Arc<Histogram>>>;
+
+impl Histograms {
+    fn by_step(&self) -> &ByStep {
+        self.by_step.get_or_init(|| {
+            let mut all = ByStep::default();
+            for (step, histogram) in self.dense.iter().flat_map(DenseHistograms::iter) {
+                *all.entry(step) = Some(Arc::new(histogram));
+            }
+            all
+        })
+    }
+
+    fn parts_mut(&mut self) -> (&mut ByStep, &mut StepSet) {
+        self.by_step();
+        self.dense = None;
+        (
+            self.by_step.get_mut().expect("it was just made"),
+            &mut self.steps,
+        )
+    }
 }
 
 impl Column {
@@ -94,6 +120,37 @@ impl Column {
         }
     }
 
+    /// Returns a column of `dense`, which must have a step.
+    pub(crate) fn of_dense(dense: DenseHistograms) -> Self {
+        let histograms = Histograms {
+            by_step: OnceCell::new(),
+            steps: dense.steps.clone(),
+            dense: Some(dense),
+        };
+        Self {
+            histograms: Some(Box::new(histograms)),
+            ..Self::default()
+        }
+    }
+
+    /// Returns the values, if all of them are dense histograms.
+    pub(crate) fn dense(&self) -> Option<&DenseHistograms> {
+        let dense = self.histograms.as_ref()?.dense.as_ref();
+        dense.filter(|_| self.float_steps.is_empty())
+    }
+
+    /// Returns the column that has `f` of each histogram, and nothing in place of the floats.
+    pub(crate) fn of_histograms(&self, f: fn(&Histogram) -> f64) -> Self {
+        let mut floats = Self::over(self.span());
+        match self.dense() {
+            Some(dense) => dense.iter().for_each(|(i, h)| floats.set_float(i, f(&h))),
+            None => self
+                .histograms()
+                .for_each(|(i, h)| floats.set_float(i, f(h))),
+        }
+        floats
+    }
+
     /// Returns a float for each step from the first to the last one that has a float. It is arbitrary at steps without one.
     pub(crate) fn all_floats(&self) -> &StepVec<f64> {
         &self.floats
@@ -111,7 +168,7 @@ impl Column {
 
     /// Returns the histogram at step `i`.
     pub(crate) fn histogram(&self, i: usize) -> Option<&Arc<Histogram>> {
-        self.histograms.as_ref()?.by_step.get(i)?.as_ref()
+        self.histograms.as_ref()?.by_step().get(i)?.as_ref()
     }
 
     /// Returns the float or histogram at step `i`.
@@ -131,9 +188,9 @@ impl Column {
 
     /// Sets the histogram of step `i`, which must not have a float.
     pub(crate) fn set_histogram(&mut self, i: usize, histogram: Arc<Histogram>) {
-        let histograms = self.histograms.get_or_insert_default();
-        *histograms.by_step.entry(i) = Some(histogram);
-        histograms.steps.insert(i);
+        let (by_step, steps) = self.histograms.get_or_insert_default().parts_mut();
+        *by_step.entry(i) = Some(histogram);
+        steps.insert(i);
     }
 
     /// Sets the value of step `i`, which must not have one.
@@ -168,7 +225,7 @@ impl Column {
 
     /// Returns the steps that have a histogram, with the histograms, in ascending order.
     pub(crate) fn histograms(&self) -> impl Iterator<Item = (usize, &Arc<Histogram>)> {
-        let by_step = self.histograms.iter().flat_map(|h| h.by_step.iter());
+        let by_step = self.histograms.iter().flat_map(|h| h.by_step().iter());
         by_step.filter_map(|(i, histogram)| Some((i, histogram.as_ref()?)))
     }
 
@@ -198,11 +255,14 @@ impl Column {
     /// Steps without a value are free up to [`HUGE_GRID`]. No range query has more steps, but a subquery such as
     /// `x[1y:1s]` does, and its columns take memory even in the gaps between their values.
     pub(crate) fn size(&self) -> usize {
+        if let Some(dense) = self.dense() {
+            return dense.steps.count() * dense.size_of_one();
+        }
         let n_floats = match self.floats.items().len() {
             len if len > HUGE_GRID => self.float_steps.count().max(len / 4),
             _ => self.float_steps.count(),
         };
-        let histograms = self.histograms().map(|(_, h)| histogram_size(h));
+        let histograms = self.histograms().map(|(_, h)| h.n_samples());
         n_floats + histograms.sum::<usize>()
     }
 
@@ -222,12 +282,13 @@ impl Column {
         let Some(histograms) = &mut self.histograms else {
             return;
         };
-        for (i, histogram) in histograms.by_step.iter_mut() {
+        let (by_step, steps) = histograms.parts_mut();
+        for (i, histogram) in by_step.iter_mut() {
             if !keep(i) && histogram.take().is_some() {
-                histograms.steps.remove(i);
+                steps.remove(i);
             }
         }
-        if histograms.steps.is_empty() {
+        if steps.is_empty() {
             self.histograms = None;
         }
     }
@@ -258,7 +319,7 @@ impl Column {
     /// Applies `f` to each histogram.
     pub(crate) fn map_histograms(&mut self, f: impl Fn(&Arc<Histogram>) -> Arc<Histogram>) {
         if let Some(histograms) = &mut self.histograms {
-            let by_step = histograms.by_step.iter_mut().map(|(_, h)| h);
+            let by_step = histograms.parts_mut().0.iter_mut().map(|(_, h)| h);
             by_step.flatten().for_each(|h| *h = f(h));
         }
     }
@@ -312,9 +373,4 @@ impl Column {
         }
         column
     }
-}
-
-/// Returns the size of a histogram in samples: its bytes divided by the 16 bytes of a float sample.
-pub(crate) fn histogram_size(histogram: &Histogram) -> usize {
-    (histogram.n_bytes() + 8) / 16
 }

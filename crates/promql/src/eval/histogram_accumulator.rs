@@ -4,7 +4,7 @@
 //! `promql/functions.go`.
 use model::{
     Histogram, KahanSum, ResetHint,
-    histogram::{IncompatibleBuckets, Reconciliation},
+    histogram::{Bounds, IncompatibleBuckets, Reconciliation},
 };
 
 use crate::partial::HistogramSum;
@@ -41,6 +41,24 @@ impl HistogramAccumulator {
         };
         accumulator.record_hint(first);
         accumulator
+    }
+
+    /// Returns the sum of `count` gauge histograms with the same bounds.
+    pub(crate) const fn of_sum(value: Histogram<KahanSum>, count: f64) -> Self {
+        Self {
+            value,
+            count,
+            is_mean: false,
+            incremental: false,
+            is_uniform: true,
+            has_reset: false,
+            has_not_reset: false,
+        }
+    }
+
+    /// Returns true if all histograms so far have these `bounds`.
+    pub(crate) fn has_bounds(&self, bounds: &Bounds) -> bool {
+        self.is_uniform && bounds.are_those_of(&self.value)
     }
 
     /// Adds a histogram.

@@ -7,6 +7,7 @@ mod call;
 mod extended;
 mod extreme;
 mod function;
+mod histogram_rate;
 mod mixed;
 pub(crate) mod over_time;
 pub(crate) mod rate;

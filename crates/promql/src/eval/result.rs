@@ -5,7 +5,7 @@ use model::{DynSort as _, Histogram, HistogramSample, Labels, Sample, Series, St
 
 use super::{
     Evaluator,
-    column::{Column, EvalSeries, histogram_size},
+    column::{Column, EvalSeries},
     grid::Grid,
     merge::{SeriesMerger, without_metadata},
     range::samples_with_edges,
@@ -104,7 +104,7 @@ impl Evaluator<'_> {
                 let smoothed = op.edges == Edges::Smoothed;
                 floats = samples_with_edges(&floats, (start, end), smoothed);
             }
-            let histogram_sizes = histograms.iter().map(|s| histogram_size(&s.histogram));
+            let histogram_sizes = histograms.iter().map(|s| s.histogram.n_samples());
             let size = floats.len() + histogram_sizes.sum::<usize>();
             self.add_samples(size)?;
             if !is_subquery {

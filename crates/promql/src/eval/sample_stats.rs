@@ -7,10 +7,7 @@
 //! Source: Prometheus, `util/stats/query_stats.go`.
 use std::cell::RefCell;
 
-use super::{
-    column::{Column, histogram_size},
-    grid::Grid,
-};
+use super::{column::Column, grid::Grid};
 
 /// How samples read at the steps of a grid enter the query's statistics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,7 +93,7 @@ impl SampleStats {
                 counts.total += 1;
             }
             for (step, histogram) in column.histograms() {
-                let size = histogram_size(histogram) as u64;
+                let size = histogram.n_samples() as u64;
                 counts.by_step[step] += size;
                 counts.total += size;
             }

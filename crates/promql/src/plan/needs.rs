@@ -39,6 +39,11 @@ impl Plan {
         Some(all)
     }
 
+    /// Returns true if only one `rate` or `increase` reads `selection`. The storage may then pass its histograms as [columns](model::Series::columns).
+    pub fn takes_histogram_columns(&self, selection: usize) -> bool {
+        self.n_selectors.get(selection) == Some(&1) && self.rate_selections.contains(&selection)
+    }
+
     /// Iterates over the cuts of `selection`, with `None` for one that is no aggregation.
     fn aggregations(&self, selection: usize) -> impl Iterator<Item = Option<&AggregateCall>> {
         self.cuts_of(selection)

@@ -7,7 +7,7 @@ use super::{
     Cut, QueryOptions, Subexpression,
     context::{Context, HistogramDetail},
     selections::{Selections, TimeBounds},
-    tree::{MatrixOp, Root, ScalarOp, VectorOp},
+    tree::{MatrixOp, Root, SampleSource, ScalarOp, VectorOp},
 };
 use crate::{
     ast::{Expr, Node, Sign, ValueType},
@@ -24,6 +24,8 @@ pub(crate) struct Planner<'a> {
     pub(super) cuts: Vec<Cut>,
     /// The cuts of the range functions outside of them.
     pub(super) range_cuts: Vec<Cut>,
+    /// The selections that a `rate` or `increase` reads.
+    pub(super) rate_selections: Vec<usize>,
     pub(super) join_cuts: Vec<Cut>,
     pub(super) nested_cuts: Vec<Cut>,
     pub(super) options: &'a QueryOptions,
@@ -45,6 +47,7 @@ impl<'a> Planner<'a> {
             uses_range: Cell::new(false),
             cuts: Vec::new(),
             range_cuts: Vec::new(),
+            rate_selections: Vec::new(),
             join_cuts: Vec::new(),
             nested_cuts: Vec::new(),
             options,
@@ -152,6 +155,11 @@ impl<'a> Planner<'a> {
             && call.span == expr.span
         {
             self.range_cuts.extend(Cut::of_range(call, grid));
+            if let SampleSource::Select { selection, .. } = call.matrix.samples
+                && call.counter_rate().is_some()
+            {
+                self.rate_selections.push(selection);
+            }
         }
         Ok(if once {
             VectorOp::StepInvariant(Box::new(op))

@@ -101,6 +101,7 @@ fn fetch(store: &Store, selection: &Selection) -> Vec<Arc<Series>> {
                     .collect(),
                 starts: (stored.starts.iter().filter(|s| in_range(s.at)).copied()).collect(),
                 omitted: Vec::new(),
+                columns: None,
             })
         })
         .filter(|series| !series.is_empty())

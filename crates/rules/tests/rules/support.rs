@@ -81,6 +81,7 @@ impl Storage {
                 histograms: Vec::new(),
                 starts: Vec::new(),
                 omitted: Vec::new(),
+                columns: None,
             };
             for (&at, value) in samples.range(range.start()..=range.end()) {
                 match value.clone() {

@@ -8,9 +8,9 @@ use std::ops::Range;
 use column::{DecodeBuffer, Values, relative};
 use model::Presence;
 
-use super::TIMES_OWN;
+use super::{EXTRAS, TIMES_OWN};
 use crate::{
-    codec::{DecodeError, Reader, floats, presence},
+    codec::{DecodeError, Reader, extras::EncodedExtras, floats, presence},
     row::Ordinal,
     table::Column,
 };
@@ -49,6 +49,9 @@ pub(crate) struct ChainBuffers {
     decoded: DecodeBuffer,
 }
 
+/// The rows, the values and the extras of a column, as far as they are read.
+type ChainColumn<'c> = (Presence, &'c [f64], Option<EncodedExtras<'c>>);
+
 /// An ordinary column and the relative ones after it. They are decoded only up to the last one that is needed.
 pub(super) struct Chain<'a> {
     /// The number of rows in the block, and those that are read.
@@ -62,6 +65,8 @@ pub(super) struct Chain<'a> {
     rows: Presence,
     /// The indexes of the samples that are read.
     part: Range<usize>,
+    /// Those of the ordinary column, which is then the only one.
+    extras: Option<&'a [u8]>,
     buffers: &'a mut ChainBuffers,
 }
 
@@ -75,6 +80,7 @@ impl<'a> Chain<'a> {
             pending: Vec::new(),
             rows: Presence::new(),
             part: 0..0,
+            extras: None,
             buffers,
         }
     }
@@ -92,15 +98,15 @@ impl<'a> Chain<'a> {
         is_relative
     }
 
-    /// Returns the rows and values of the column that was added last, unless it has no sample in the rows that are read.
+    /// Returns the column that was added last, unless it has no sample in the rows that are read.
     ///
     /// # Errors
-    /// If it is damaged, or has explicit timestamps or extras.
-    pub(super) fn last(&mut self) -> Result<Option<(Presence, &[f64])>, DecodeError> {
+    /// If it is damaged, or has explicit timestamps.
+    pub(super) fn last(&mut self) -> Result<Option<ChainColumn<'_>>, DecodeError> {
         if let Some(body) = self.first.take() {
             self.decode_first(body)?;
         }
-        if self.rows.is_empty() {
+        if self.rows.is_empty() || (self.extras.is_some() && !self.pending.is_empty()) {
             return Err(DecodeError {
                 offset: 0,
                 what: "a relative column has no base",
@@ -120,16 +126,21 @@ impl<'a> Chain<'a> {
             let distances = decoded.decode(reader, self.rows.len(), self.part.clone())?;
             relative::add(numbers, factor, distances);
         }
-        Ok(Some((self.rows.slice(self.part.clone()), numbers)))
+        let extras = self.extras.map(|bytes| EncodedExtras {
+            bytes,
+            n: self.rows.len(),
+            part: self.part.clone(),
+        });
+        Ok(Some((self.rows.slice(self.part.clone()), numbers, extras)))
     }
 
-    /// Like [`Self::last`], as a column whose values are packed if it `is_lazy`.
+    /// Like [`Self::last`], for a relative column. Its values are packed if it `is_lazy`.
     pub(super) fn last_column(
         &mut self,
         ordinal: Ordinal,
         is_lazy: bool,
     ) -> Result<Option<Column>, DecodeError> {
-        Ok(self.last()?.map(|(rows, numbers)| Column {
+        Ok(self.last()?.map(|(rows, numbers, _)| Column {
             rows,
             values: if is_lazy {
                 Values::packed(numbers)
@@ -140,12 +151,14 @@ impl<'a> Chain<'a> {
         }))
     }
 
-    fn decode_first(&mut self, body: &[u8]) -> Result<(), DecodeError> {
+    fn decode_first(&mut self, body: &'a [u8]) -> Result<(), DecodeError> {
         let reader = &mut Reader::new(body);
-        if reader.u8()? != TIMES_OWN {
-            return Err(reader.error("the base of a relative column has times or extras"));
+        let kind = reader.u8()?;
+        if kind & !EXTRAS != TIMES_OWN {
+            return Err(reader.error("the base of a relative column has times"));
         }
         self.rows = presence::decode(reader, self.n_rows)?;
+        self.extras = (kind & EXTRAS != 0).then(|| reader.bytes()).transpose()?;
         let n_before = |row: usize| self.rows.count_below(row as u32);
         self.part = n_before(self.window.start)..n_before(self.window.end);
 

@@ -9,7 +9,7 @@ use super::{
     chain::{Chain, ChainBuffers},
     open,
 };
-use crate::codec::Reader;
+use crate::codec::{Reader, extras::EncodedExtras};
 
 /// A block whose times ascend, and the rows that are read of it.
 #[derive(Debug)]
@@ -27,6 +27,8 @@ pub(crate) struct FloatColumn<'c> {
     /// The first row that is read.
     pub(crate) first_row: usize,
     pub(crate) values: &'c [f64],
+    /// Histograms or start timestamps.
+    pub(crate) extras: Option<EncodedExtras<'c>>,
 }
 
 impl<'h> FloatBlock<'h> {
@@ -99,7 +101,7 @@ impl<'h> FloatBlock<'h> {
 
     /// Passes the `wanted` columns with a sample to `visit`: those of a `chunk`, given with its number, or else those in the head.
     ///
-    /// Returns `None` if `visit` does, or if such a column is damaged, or has explicit timestamps, histograms or start timestamps.
+    /// Returns `None` if `visit` does, or if such a column is damaged or has explicit timestamps.
     pub(crate) fn read(
         &self,
         chunk: Option<(u16, &[u8])>,
@@ -119,13 +121,14 @@ impl<'h> FloatBlock<'h> {
         for &ordinal in &ordinals[..=last] {
             chain.push(reader.bytes().ok()?);
             if contains(wanted, ordinal)
-                && let Some((rows, values)) = chain.last().ok()?
+                && let Some((rows, values, extras)) = chain.last().ok()?
             {
                 visit(FloatColumn {
                     ordinal,
                     rows,
                     first_row: self.window.start,
                     values,
+                    extras,
                 })?;
             }
         }

@@ -7,7 +7,10 @@
 //! ```
 use std::{ops::Range, sync::Arc};
 
-use model::{Histogram, Presence, SparseColumn, Timestamp};
+use column::DecodeBuffer;
+use model::{
+    Histogram, Presence, SparseColumn, Timestamp, histogram::HistogramColumns, is_stale_nan,
+};
 
 use super::{DecodeError, Reader, histograms, presence, times};
 
@@ -83,4 +86,36 @@ pub(crate) fn decode(
         }
     }
     Ok((histograms, starts))
+}
+
+/// The encoded extras of a column with `n` samples, of which those in `part` are read.
+#[derive(Clone, Debug)]
+pub(crate) struct EncodedExtras<'e> {
+    pub(crate) bytes: &'e [u8],
+    pub(crate) n: usize,
+    pub(crate) part: Range<usize>,
+}
+
+impl EncodedExtras<'_> {
+    /// Appends the histograms apart from staleness markers to `dst`. `sums` are the values of the samples that are read.
+    ///
+    /// Returns `None` if the extras are damaged, have start timestamps, or do not fit into columns.
+    pub(crate) fn append_to(
+        &self,
+        sums: &[f64],
+        buffer: &mut DecodeBuffer,
+        dst: &mut HistogramColumns,
+    ) -> Option<()> {
+        let reader = &mut Reader::new(self.bytes);
+        (reader.u8().ok()? == HISTOGRAMS).then_some(())?;
+        let present = presence::decode(reader, self.n).ok()?;
+        let n_before = |place: usize| present.count_below(place as u32);
+        let wanted = n_before(self.part.start)..n_before(self.part.end);
+
+        let has_stale = sums.iter().fold(false, |any, sum| any | is_stale_nan(*sum));
+        let sum = |place: u32| sums[place as usize - self.part.start];
+        let is_stale =
+            |index: usize| has_stale && present.get(index).map(sum).is_some_and(is_stale_nan);
+        histograms::decode_columns(reader, (present.len(), wanted), is_stale, buffer, dst)
+    }
 }

@@ -17,7 +17,7 @@ use std::{ops::Range, sync::Arc};
 use column::{DecodeBuffer, Values};
 use model::{
     Histogram, ResetHint,
-    histogram::{Buckets, Span},
+    histogram::{Buckets, HistogramColumns, Span},
 };
 
 use super::{DecodeError, Reader, floats, put_uvarint, put_varint, times};
@@ -118,24 +118,57 @@ pub(crate) fn decode(
     part: Range<usize>,
     mut take: impl FnMut(Histogram),
 ) -> Result<(), DecodeError> {
-    let mut buffer = DecodeBuffer::default();
-    let mut first = 0;
+    let (mut buffer, mut first) = (DecodeBuffer::default(), 0);
     while first < n {
-        let length = reader.count(n - first)?;
-        if length == 0 {
-            return Err(reader.error("an empty run of histograms"));
-        }
-        let in_run = |index: usize| index.saturating_sub(first).min(length);
-        let mut run = RunReader {
-            reader,
-            buffer: &mut buffer,
-            length,
-            part: in_run(part.start)..in_run(part.end),
-        };
-        run.read(&mut take)?;
-        first += length;
+        let mut run = RunReader::new(reader, &mut buffer, first..n, &part)?;
+        let head = run.read_head()?;
+        run.read(head, &mut take)?;
+        first += run.length;
     }
     Ok(())
+}
+
+/// Appends those of `n` histograms to `dst` that are in `part`, unless the one with that index `is_stale`.
+///
+/// Returns `None` if they are damaged, or do not fit into columns.
+pub(crate) fn decode_columns(
+    reader: &mut Reader<'_>,
+    (n, part): (usize, Range<usize>),
+    is_stale: impl Fn(usize) -> bool,
+    buffer: &mut DecodeBuffer,
+    dst: &mut HistogramColumns,
+) -> Option<()> {
+    let mut first = 0;
+    while first < part.end {
+        let mut run = RunReader::new(reader, buffer, first..n, &part).ok()?;
+        let head = run.read_head().ok()?;
+        let (length, wanted) = (run.length, run.part.clone());
+        let mut indexes = first + wanted.start..first + wanted.end;
+        let is_odd = head.hints.contains(&ResetHint::Gauge) || indexes.clone().any(&is_stale);
+        if length <= SHORT_RUN || wanted.is_empty() || is_odd {
+            let mut fits = true;
+            let mut take = |histogram: Histogram| {
+                fits = fits
+                    && (indexes.next().is_some_and(&is_stale) || dst.push(&histogram).is_some());
+            };
+            run.read(head, &mut take).ok()?;
+            fits.then_some(())?;
+        } else {
+            let append =
+                |column: &mut Vec<f64>| run.read_numbers(length, wanted.clone(), column).ok();
+            dst.extend(&head.shape, wanted.len(), append)?;
+        }
+        first += length;
+    }
+    Some(())
+}
+
+/// What a run stores before its columns of numbers.
+struct RunHead {
+    /// The bounds and the buckets of all its histograms, with counts of zero.
+    shape: Histogram,
+    /// Those of the wanted histograms.
+    hints: Vec<ResetHint>,
 }
 
 /// Reads a run after its length.
@@ -155,8 +188,28 @@ struct Side {
     strides: (usize, usize),
 }
 
-impl RunReader<'_, '_> {
-    fn read(&mut self, take: &mut impl FnMut(Histogram)) -> Result<(), DecodeError> {
+impl<'r, 'b> RunReader<'r, 'b> {
+    /// Begins the run of the first of the `remaining` histograms of a column. Those in `wanted` are read.
+    fn new(
+        reader: &'r mut Reader<'b>,
+        buffer: &'r mut DecodeBuffer,
+        remaining: Range<usize>,
+        wanted: &Range<usize>,
+    ) -> Result<Self, DecodeError> {
+        let length = reader.count(remaining.len())?;
+        if length == 0 {
+            return Err(reader.error("an empty run of histograms"));
+        }
+        let in_run = |index: usize| index.saturating_sub(remaining.start).min(length);
+        Ok(Self {
+            reader,
+            buffer,
+            length,
+            part: in_run(wanted.start)..in_run(wanted.end),
+        })
+    }
+
+    fn read_head(&mut self) -> Result<RunHead, DecodeError> {
         let (reader, n) = (&mut *self.reader, self.length);
         let schema = i32::try_from(reader.varint()?);
         let schema = schema.map_err(|_| reader.error("schema out of bounds"))?;
@@ -175,30 +228,48 @@ impl RunReader<'_, '_> {
         let hints: Option<Vec<_>> = hints[self.part.clone()].iter().map(hint).collect();
         let hints = hints.ok_or_else(|| reader.error("unknown reset hint"))?;
 
+        let layout = |spans: Vec<Span>, n_buckets: usize| {
+            let buckets = Buckets::new(spans, vec![0.0; n_buckets]);
+            buckets.map_err(|_| reader.error("spans do not match the buckets"))
+        };
+        let shape = Histogram {
+            reset_hint: ResetHint::Unknown,
+            schema,
+            zero_threshold,
+            zero_count: 0.0,
+            count: 0.0,
+            sum: 0.0,
+            positive: layout(positive, n_positive)?,
+            negative: layout(negative, n_negative)?,
+            custom_values,
+        };
+        Ok(RunHead { shape, hints })
+    }
+
+    /// Reads the numbers that follow `head`, and passes the wanted histograms to `take`.
+    fn read(&mut self, head: RunHead, take: &mut impl FnMut(Histogram)) -> Result<(), DecodeError> {
+        let RunHead { shape, hints } = head;
         let (mut counts, mut zero_counts) = (Vec::new(), Vec::new());
-        self.read_numbers(n, self.part.clone(), &mut counts)?;
-        self.read_numbers(n, self.part.clone(), &mut zero_counts)?;
-        let positive = self.read_side(positive, n_positive)?;
-        let negative = self.read_side(negative, n_negative)?;
+        self.read_numbers(self.length, self.part.clone(), &mut counts)?;
+        self.read_numbers(self.length, self.part.clone(), &mut zero_counts)?;
+        let positive = self.read_side(shape.positive)?;
+        let negative = self.read_side(shape.negative)?;
 
         let histogram = |(i, reset_hint): (usize, ResetHint)| Histogram {
             reset_hint,
-            schema,
-            zero_threshold,
             zero_count: zero_counts[i],
             count: counts[i],
-            sum: 0.0,
             positive: positive.buckets(i),
             negative: negative.buckets(i),
-            custom_values: Arc::clone(&custom_values),
+            custom_values: Arc::clone(&shape.custom_values),
+            ..shape
         };
         hints.into_iter().enumerate().map(histogram).for_each(take);
         Ok(())
     }
 
-    fn read_side(&mut self, spans: Vec<Span>, n_buckets: usize) -> Result<Side, DecodeError> {
-        let layout = Buckets::new(spans, vec![0.0; n_buckets]);
-        let layout = layout.map_err(|_| self.reader.error("spans do not match the buckets"))?;
+    fn read_side(&mut self, layout: Buckets) -> Result<Side, DecodeError> {
+        let n_buckets = layout.counts().len();
         let mut counts = Vec::with_capacity(n_buckets * self.part.len());
         let strides = if self.length <= SHORT_RUN && n_buckets > 0 {
             for i in 0..self.length {

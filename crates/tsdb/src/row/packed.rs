@@ -170,13 +170,6 @@ impl PackedRow {
         self.extras()?.histograms.get(series.0 as usize)
     }
 
-    /// Returns false if the sample at `index` is a histogram or has a start timestamp.
-    pub(crate) fn is_plain(&self, index: usize) -> bool {
-        self.extras().is_none_or(|extras| {
-            extras.histograms.get(index).is_none() && extras.starts.get(index).is_none()
-        })
-    }
-
     /// Returns the histograms and start timestamps, if the row has any.
     pub(crate) fn extras(&self) -> Option<&SampleExtras> {
         self.extras.as_deref()

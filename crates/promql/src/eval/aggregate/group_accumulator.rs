@@ -12,7 +12,8 @@ use crate::{
     error::EvalError,
     eval::{
         EvalResult,
-        column::{Column, histogram_size},
+        column::Column,
+        dense::{DenseHistograms, DenseSum},
         histogram_accumulator::HistogramAccumulator,
         step_set::StepSet,
         step_vec::StepVec,
@@ -28,6 +29,8 @@ pub(super) struct GroupAccumulator<A> {
     float_steps: StepSet,
     /// The steps at which the group has histograms that must be summed or averaged.
     histograms: BTreeMap<usize, HistogramState>,
+    /// The sum of the latest series, if these are dense. It belongs to `histograms`, which then have the same bounds.
+    dense: Option<Box<DenseSum>>,
 }
 
 /// The histograms of a group at one step.
@@ -48,11 +51,18 @@ impl<A: Accumulator> GroupAccumulator<A> {
             floats: StepVec::default(),
             float_steps: StepSet::default(),
             histograms: BTreeMap::new(),
+            dense: None,
         }
     }
 
     /// Adds a series, and returns by how many samples the state has grown. `metric` is its name in annotations.
     pub(super) fn add(&mut self, column: &Column, metric: &str, notes: &mut Notes) -> usize {
+        if A::HISTOGRAMS == HistogramPolicy::Sum {
+            if let Some(n_new) = column.dense().and_then(|dense| self.add_dense(dense)) {
+                return n_new;
+            }
+            self.flush_dense();
+        }
         let mut n_new = 0;
         for (i, histogram) in column.histograms() {
             match A::HISTOGRAMS {
@@ -63,7 +73,7 @@ impl<A: Accumulator> GroupAccumulator<A> {
                 }
                 HistogramPolicy::Sum | HistogramPolicy::Avg => {
                     if !self.histograms.contains_key(&i) {
-                        n_new += histogram_size(histogram);
+                        n_new += histogram.n_samples();
                     }
                     self.add_histogram(i, histogram, metric, notes);
                 }
@@ -71,6 +81,46 @@ impl<A: Accumulator> GroupAccumulator<A> {
         }
         let values = |run| column.all_floats().slice(run).iter().copied();
         n_new + self.add_runs(column.float_steps(), values, A::new, A::add)
+    }
+
+    /// Like [`Self::add`], but returns `None` if the group has floats or other bounds, whose result depends on the order of the series.
+    fn add_dense(&mut self, histograms: &DenseHistograms) -> Option<usize> {
+        let bounds = &histograms.bounds;
+        let fits = |state: &HistogramState| matches!(state, HistogramState::Accumulator(sum) if sum.has_bounds(bounds));
+        if self.dense.is_none() && self.float_steps.is_empty() && self.histograms.values().all(fits)
+        {
+            self.dense = Some(Box::new(DenseSum::new(bounds.clone())));
+        }
+        let sum = self
+            .dense
+            .as_mut()
+            .filter(|sum| sum.sums.bounds == *bounds)?;
+        let n_before = sum.size();
+        sum.add(histograms);
+        // The steps that `histograms` has are counted already.
+        Some(if self.histograms.is_empty() {
+            sum.size() - n_before
+        } else {
+            0
+        })
+    }
+
+    /// Moves the dense sum into `histograms`.
+    #[inline]
+    fn flush_dense(&mut self) {
+        let Some(dense) = self.dense.take() else {
+            return;
+        };
+        for (step, sum) in dense.sums.iter() {
+            let sum = HistogramAccumulator::of_sum(sum, dense.counts[step]);
+            match self.histograms.get_mut(&step) {
+                Some(HistogramState::Accumulator(own)) => own.merge(&sum.state(step as u32)),
+                _ => drop(
+                    self.histograms
+                        .insert(step, HistogramState::Accumulator(Box::new(sum))),
+                ),
+            }
+        }
     }
 
     /// Adds an item at each of `steps`, and returns how many of them had none before. `items` returns those of consecutive steps.
@@ -131,7 +181,8 @@ impl<A: Accumulator> GroupAccumulator<A> {
     }
 
     /// Returns the aggregated values. Steps that mix floats and histograms have none.
-    pub(super) fn into_column(self, notes: &mut Notes) -> Column {
+    pub(super) fn into_column(mut self, notes: &mut Notes) -> Column {
+        self.flush_dense();
         let floats = self.floats.map(A::get);
         if self.histograms.is_empty() {
             return Column::new(floats, self.float_steps);
@@ -169,7 +220,8 @@ impl<A: Accumulator> GroupAccumulator<A> {
 
 impl<A: Mergeable> GroupAccumulator<A> {
     /// Writes the state into `series`.
-    pub(super) fn write(&self, series: &mut PartialSeries) -> EvalResult {
+    pub(super) fn write(mut self, series: &mut PartialSeries) -> EvalResult {
+        self.flush_dense();
         self.check_mergeable()?;
         let n_steps = self.float_steps.count();
         series.steps.reserve_exact(n_steps);
@@ -189,6 +241,7 @@ impl<A: Mergeable> GroupAccumulator<A> {
 
     /// Adds the series whose state is `series`.
     pub(super) fn merge(&mut self, series: &PartialSeries) -> EvalResult {
+        self.flush_dense();
         self.floats.cover(series.span(), A::EMPTY);
         for (steps, numbers) in series.runs(A::WIDTH) {
             let states = |run: Range<usize>| {

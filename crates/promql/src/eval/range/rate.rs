@@ -33,7 +33,7 @@ pub(super) struct ExtrapolatedRate {
 
 /// The part of the extrapolation that depends on timestamps only. All durations are in seconds.
 #[derive(Clone, Copy)]
-struct Intervals {
+pub(super) struct Intervals {
     /// The duration from the first to the last sample.
     sampled: f64,
     /// How far the change is extrapolated before the first sample.
@@ -47,7 +47,11 @@ struct Intervals {
 impl Intervals {
     /// Returns the intervals of the window from `start` to `end`, or `None` for fewer than two `floats`. All `floats` must lie in the window.
     #[inline(always)]
-    fn new(floats: &[Sample], n_omitted: usize, (start, end): (i64, i64)) -> Option<Self> {
+    pub(super) fn new(
+        floats: &[Sample],
+        n_omitted: usize,
+        (start, end): (i64, i64),
+    ) -> Option<Self> {
         let [first, .., last] = floats else {
             return None;
         };
@@ -65,12 +69,18 @@ impl Intervals {
 
     /// Returns the result for a window that begins with the value `first`.
     #[inline(always)]
-    fn extrapolate(mut self, kind: Extrapolation, first: f64, change: f64) -> f64 {
+    fn extrapolate(self, kind: Extrapolation, first: f64, change: f64) -> f64 {
+        change * self.bounded_factor(kind, first, change)
+    }
+
+    /// Returns the [factor](Self::factor) for a series that begins with the value `first`.
+    #[inline(always)]
+    pub(super) fn bounded_factor(mut self, kind: Extrapolation, first: f64, change: f64) -> f64 {
         // A counter is never negative, so the extrapolation must stop where its slope reaches zero.
         if may_reach_zero(kind, first, change) {
             self.to_start = self.to_start.min(self.sampled * (first / change));
         }
-        change * self.factor(kind)
+        self.factor(kind)
     }
 
     /// Returns the factor by which the change from the first to the last sample is multiplied.

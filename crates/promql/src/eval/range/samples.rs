@@ -6,6 +6,7 @@ use model::{
     is_stale_nan,
 };
 
+use super::histogram_rate::Counters;
 use crate::{
     error::EvalError,
     eval::{
@@ -23,6 +24,8 @@ pub(in crate::eval) struct SeriesSamples<'a> {
     pub(in crate::eval) starts: &'a [StartTimestamp],
     /// The samples that are left out between floats; empty unless the series is thinned.
     pub(in crate::eval) omitted: &'a [OmittedSamples],
+    /// Set if the floats are the sums of these histograms.
+    pub(in crate::eval) counters: Option<Counters<'a>>,
 }
 
 impl<'a> SeriesSamples<'a> {
@@ -37,6 +40,7 @@ impl<'a> SeriesSamples<'a> {
             histograms,
             starts: if use_starts { &series.starts } else { &[] },
             omitted: &series.omitted,
+            counters: (series.columns.as_deref()).map(|columns| Counters { columns, stats }),
         }
     }
 }
@@ -100,6 +104,7 @@ impl Evaluator<'_> {
                         histograms: Cow::Owned(result::histogram_samples(&series.column, grid)),
                         starts: &[],
                         omitted: &[],
+                        counters: None,
                     };
                     sink(&series.labels, series.drop_name, &samples)?;
                     self.replace_samples(series.column.size(), 0)

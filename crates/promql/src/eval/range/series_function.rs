@@ -105,6 +105,14 @@ impl<F: WindowFunction> SeriesFunction for WindowLoop<F> {
             indexes,
             omitted,
         };
+        if let Some(counters) = samples.counters {
+            let kind = context.call.counter_rate();
+            return Ok(SeriesResult {
+                column: counters.rates(kind.expect("only rates ask for columns"), &windows),
+                sizes: counters.sizes(&windows),
+                notes,
+            });
+        }
         if is_plain && let Some(column) = function.column(&windows) {
             let sizes = earlier.get_or_insert_with(|| windows.sizes()).clone();
             return Ok(SeriesResult {

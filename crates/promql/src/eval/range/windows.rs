@@ -8,7 +8,6 @@ use crate::{
     error::EvalError,
     eval::{
         Check, EvalResult,
-        column::histogram_size,
         edges::Edge,
         grid::{Grid, lifetime},
         sample_stats::WindowSizes,
@@ -151,7 +150,7 @@ pub(super) fn for_each_window(
         } else {
             &samples.histograms[indexes.histograms[step - indexes.steps.start].clone()]
         };
-        let histogram_sizes = histograms.iter().map(|s| histogram_size(&s.histogram));
+        let histogram_sizes = histograms.iter().map(|s| s.histogram.n_samples());
         let size = floats.len() + histogram_sizes.sum::<usize>();
         if size == 0 {
             continue;

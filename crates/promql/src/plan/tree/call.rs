@@ -3,8 +3,8 @@ use model::{Matcher, regex::Regex};
 
 use super::{InstantSelector, MatrixOp, ScalarOp, VectorOp};
 use crate::{
-    ast::Span,
-    eval::range::{MixedFunction, RangeFunction},
+    ast::{Edges, Span},
+    eval::range::{Extrapolation, MixedFunction, RangeFunction},
 };
 
 /// A function over a range vector.
@@ -21,6 +21,18 @@ pub(crate) struct RangeCall {
     pub(crate) first_arg: Span,
     /// The position of the call.
     pub(crate) span: Span,
+}
+
+impl RangeCall {
+    /// Returns the kind of a `rate` or `increase` over plain windows.
+    pub(crate) fn counter_rate(&self) -> Option<Extrapolation> {
+        match (self.function, self.matrix.edges) {
+            (RangeFunction::Extrapolated(kind), Edges::Plain) if kind != Extrapolation::Delta => {
+                Some(kind)
+            }
+            _ => None,
+        }
+    }
 }
 
 /// `label_replace` or `label_join`.

@@ -38,6 +38,8 @@ pub struct Needs<'n> {
     pub labels: Option<&'n [&'n str]>,
     /// Whether the parts of an open group are read only once, and right away.
     pub is_read_once: bool,
+    /// Whether a batch may return histograms as [columns](model::Series::columns).
+    pub takes_columns: bool,
 }
 
 /// How the series of a read are returned.

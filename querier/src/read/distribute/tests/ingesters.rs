@@ -194,6 +194,7 @@ impl Replicas for Pins<'_> {
             windows: plan.selections[side].windows,
             labels: labels.as_deref(),
             is_read_once: plan.cuts_of(index).len() == 1,
+            takes_columns: plan.takes_histogram_columns(side),
         };
         let groups = Groups {
             selection: index,

@@ -1,13 +1,15 @@
 //! Reads a batch of groups with a few selected series each, as a metric of thousands of pods has them.
 //!
 //! Tables and slices cost more than such samples do. So the parts of a group are appended to one another, into buffers that the batch shares.
-//! That is exact for floats with the times of their rows, in parts that do not overlap. Deletions, overlaps, explicit timestamps, histograms and
-//! damage need the merge of [`PinnedSelection::open`].
+//! That is exact for samples with the times of their rows, in parts that do not overlap. Deletions, overlaps, explicit timestamps and damage
+//! need the merge of [`PinnedSelection::open`]. So do histograms, unless the caller takes them as columns.
 mod blocks;
 mod head_scan;
 mod series;
 
-use model::{GroupKey, Millis, Series, TimeRange, Timestamp};
+use std::sync::Arc;
+
+use model::{GroupKey, Histogram, Millis, Series, TimeRange, Timestamp};
 use roaring::RoaringBitmap;
 use smallvec::SmallVec;
 
@@ -27,7 +29,7 @@ use crate::{
     dictionary::{Dictionary, Reducer},
     group::{Group, HeadRow},
     keys::FamilyKind,
-    row::DictionaryId,
+    row::{DictionaryId, Ordinal},
     table::{RowRange, Table},
     thin::MIN_ROWS_PER_EDGE,
 };
@@ -66,6 +68,8 @@ struct HeadCopy {
     times: Vec<Timestamp>,
     /// The row, the series and the value of each sample.
     samples: Vec<(usize, usize, f64)>,
+    /// The series and the histogram of those that have one.
+    histograms: Vec<(usize, Arc<Histogram>)>,
     /// Set if the first of these rows has all selected series, and older ones were left out. Stored data from this time on may supersede it.
     skipped_until: Option<Timestamp>,
     /// The head of a pushed group.
@@ -104,7 +108,7 @@ impl PinnedSelection {
             // Deletions are found by whole label sets.
             label_names: needs.labels.filter(|_| self.view.tombstones.is_empty()),
             reducer: Reducer::default(),
-            series: SeriesBuffers::default(),
+            series: SeriesBuffers::new(needs.takes_columns),
             head: HeadCopy::default(),
             blocks: Vec::new(),
             block_reader: BlockReader::new(&*self.db.store),
@@ -145,7 +149,7 @@ impl FloatReader<'_> {
         self.append_head(current)?;
         self.pinned.require_isolated(key).ok()?;
 
-        let series = self.series.finish(is_compacted);
+        let series = self.series.finish(is_compacted)?;
         let is_deleted = |one: &Series| view.tombstones.values().any(|t| t.selects(&one.labels));
         (reader.n_skipped() == 0 && !series.iter().any(is_deleted)).then_some(series)
     }
@@ -166,7 +170,9 @@ impl FloatReader<'_> {
             },
             range,
         ) = (current, self.pinned.range);
-        self.series.begin(!key.is_pushed(), selection.len() > 1);
+        let n_series = current.group.n_series as usize;
+        self.series
+            .begin(!key.is_pushed(), selection.len() > 1, n_series);
         self.copy_head(current, latest)?;
 
         let start = self.head.skipped_until.unwrap_or(range.start());
@@ -184,6 +190,7 @@ impl FloatReader<'_> {
         (copy.first_slot, copy.skipped_until) = (None, None);
         copy.times.clear();
         copy.samples.clear();
+        copy.histograms.clear();
         copy.tables.clear();
         if current.key.is_pushed() {
             let (key, range) = (current.key, self.pinned.range);
@@ -242,8 +249,14 @@ impl FloatReader<'_> {
             self.add_labels(current, dictionary, ordinals);
             let mut values = row.values.cursor();
             for (ordinal, series) in self.series.of_dictionary(dictionary.id) {
-                if !row.values.is_plain(ordinal as usize) {
-                    return None;
+                if let Some(extras) = row.values.extras() {
+                    extras
+                        .starts
+                        .get(ordinal as usize)
+                        .is_none()
+                        .then_some(())?;
+                    let histogram = row.values.histogram(Ordinal(ordinal));
+                    (self.head.histograms).extend(histogram.map(|one| (series, Arc::clone(one))));
                 }
                 let value = values.get(ordinal as usize);
                 (self.head.samples).extend(value.map(|value| (index, series, value)));
@@ -289,7 +302,8 @@ impl FloatReader<'_> {
                 SmallVec::<[u32; 8]>::from_iter(current.selection.get(&id).into_iter().flatten());
             for chunk in block.chunks_with(&wanted) {
                 self.load_labels(current, id)?;
-                let append = |column: FloatColumn<'_>| self.series.append_floats(id, &column);
+                let append =
+                    |column: FloatColumn<'_>| self.series.append_floats(id, &column).map(drop);
                 (self.block_reader).read((&listed, &block), chunk, &wanted, append)?;
             }
         }
@@ -300,6 +314,9 @@ impl FloatReader<'_> {
         self.series.add_rows(self.head.times.iter().copied())?;
         for (row, series, value) in &self.head.samples {
             self.series.append(*series, *row, &[*value])?;
+        }
+        for (series, histogram) in &self.head.histograms {
+            self.series.append_histogram(*series, histogram)?;
         }
         for table in std::mem::take(&mut self.head.tables) {
             self.series.add_rows(table.rows.iter().map(|row| row.at))?;

@@ -1,10 +1,16 @@
 //! The series of one group while its parts are appended. The next group of the batch reuses their memory.
 use column::DecodeBuffer;
-use model::{DynSort as _, Labels, STALE_NAN, Sample, Series, Timestamp, is_deleted_nan};
+use model::{
+    DynSort as _, Histogram, Labels, STALE_NAN, Sample, Series, Timestamp,
+    histogram::HistogramColumns, is_deleted_nan, is_stale_nan,
+};
 
 use crate::{block::FloatColumn, row::DictionaryId, table::Column};
 
-/// Series of floats. A method returns `None` if the samples need a merge, and the buffers are then invalid until [`Self::begin`].
+/// The most numbers of histograms that a group may have, which is 32 MiB. A merge reads a larger group a few series at a time.
+const MAX_HISTOGRAM_NUMBERS: usize = 1 << 22;
+
+/// Series of floats, or of histograms as columns. A method returns `None` if the samples need a merge, and the buffers are then invalid until [`Self::begin`].
 #[derive(Debug, Default)]
 pub(super) struct SeriesBuffers {
     /// The first of them belong to the group, as many as `next_rows` has entries.
@@ -22,11 +28,28 @@ pub(super) struct SeriesBuffers {
     /// Whether equal labels belong to one series. With a single dictionary, they are different series that have lost labels.
     unites_labels: bool,
     decoded: DecodeBuffer,
+    /// Whether the caller takes histograms as columns.
+    takes_columns: bool,
+    /// The number of series that the group may have.
+    max_series: usize,
+    /// The memory of the histograms of earlier groups.
+    spare: Vec<HistogramColumns>,
 }
 
 impl SeriesBuffers {
-    /// Begins a group.
-    pub(super) fn begin(&mut self, is_scraped: bool, unites_labels: bool) {
+    pub(super) fn new(takes_columns: bool) -> Self {
+        Self {
+            takes_columns,
+            ..Self::default()
+        }
+    }
+
+    /// Begins a group with at most `max_series`.
+    pub(super) fn begin(&mut self, is_scraped: bool, unites_labels: bool, max_series: usize) {
+        let used = self.all[..self.next_rows.len()].iter_mut();
+        self.spare
+            .extend(used.filter_map(|series| Some(*series.columns.take()?)));
+        self.max_series = max_series;
         (self.is_scraped, self.unites_labels) = (is_scraped, unites_labels);
         self.next_rows.clear();
         self.columns.clear();
@@ -91,7 +114,7 @@ impl SeriesBuffers {
 
     /// Appends a column of a table that is the last part.
     pub(super) fn append_column(&mut self, id: DictionaryId, column: &Column) -> Option<()> {
-        if !column.is_plain() || !column.times.is_empty() {
+        if !column.starts.is_empty() || !column.times.is_empty() {
             return None;
         }
         let mut decoded = std::mem::take(&mut self.decoded);
@@ -100,18 +123,39 @@ impl SeriesBuffers {
             rows: column.rows.clone(),
             first_row: 0,
             values: column.values.numbers(&mut decoded),
+            extras: None,
         };
-        self.append_floats(id, &floats)?;
+        let series = self.append_floats(id, &floats)?;
         self.decoded = decoded;
-        Some(())
+        (column.histograms.iter()).try_for_each(|(_, one)| self.append_histogram(series, one))
     }
 
-    /// Appends a column of the last part.
+    /// Appends the other numbers of a `histogram`, whose sum is appended as a float.
+    pub(super) fn append_histogram(&mut self, series: usize, histogram: &Histogram) -> Option<()> {
+        let (columns, _) = self.columns_of(series)?;
+        if histogram.is_stale() {
+            return Some(());
+        }
+        columns.push(histogram)
+    }
+
+    /// Returns the histograms of a series with a buffer for decoding, unless the caller takes none.
+    fn columns_of(&mut self, series: usize) -> Option<(&mut HistogramColumns, &mut DecodeBuffer)> {
+        self.takes_columns.then_some(())?;
+        let columns = self.all[series].columns.get_or_insert_with(|| {
+            let mut columns = self.spare.pop().unwrap_or_default();
+            columns.clear(MAX_HISTOGRAM_NUMBERS / self.max_series.max(1));
+            Box::new(columns)
+        });
+        Some((columns, &mut self.decoded))
+    }
+
+    /// Appends a column of the last part, and returns its series.
     pub(super) fn append_floats(
         &mut self,
         id: DictionaryId,
         column: &FloatColumn<'_>,
-    ) -> Option<()> {
+    ) -> Option<usize> {
         let is_own = |(ordinal, _): &(u32, usize)| *ordinal == column.ordinal;
         let (_, series) = self.of_dictionary(id).find(is_own)?;
         let mut values = column.values;
@@ -124,7 +168,11 @@ impl SeriesBuffers {
                 own,
             )?;
         }
-        Some(())
+        if let Some(extras) = &column.extras {
+            let (columns, buffer) = self.columns_of(series)?;
+            extras.append_to(column.values, buffer, columns)?;
+        }
+        Some(series)
     }
 
     /// Appends the `values` that a series has in the last part, from its row `row` on.
@@ -154,12 +202,21 @@ impl SeriesBuffers {
     ///
     /// Blocks store the buckets of a histogram in an order of their own, which results must not show. So the series are sorted by their labels
     /// if the group `is_compacted`.
-    pub(super) fn finish(&mut self, is_compacted: bool) -> &[Series] {
+    pub(super) fn finish(&mut self, is_compacted: bool) -> Option<&[Series]> {
         let mut n_kept = 0;
         for (index, next) in self.next_rows.iter().enumerate() {
-            let samples = &mut self.all[index].samples;
+            let Series {
+                samples, columns, ..
+            } = &mut self.all[index];
             if samples.is_empty() {
                 continue;
+            }
+            columns.take_if(|columns| columns.is_empty());
+            if let Some(columns) = columns {
+                // A series with both floats and histograms needs the merge.
+                let sums = samples.iter().filter(|sum| !is_stale_nan(sum.value));
+                (sums.count() == columns.len()).then_some(())?;
+                columns.finish()?;
             }
             let after = self.times.get(*next).filter(|_| self.is_scraped);
             samples.extend(after.copied().map(marker));
@@ -170,7 +227,7 @@ impl SeriesBuffers {
         if is_compacted && n_kept > 1 {
             kept.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
         }
-        kept
+        Some(kept)
     }
 }
 
