@@ -4,8 +4,9 @@ use std::sync::Arc;
 use foldhash::HashMap;
 use model::{DynSort as _, Labels, Matcher, Millis, Steps, Timestamp, Value};
 use promql::{EvalError, QueryValue, VectorSample};
+use prost::Message as _;
 use proto::{
-    CAUSES_KEY,
+    CAUSES_KEY, MAX_MESSAGE_BYTES,
     v1::{self, querier_server::Querier},
 };
 use rules::{Causes, Demand};
@@ -59,7 +60,12 @@ impl Querier for Service {
         };
         let mut answer = engine.answer(&query).await.map_err(status)?;
         answer.incomplete.take_if(|_| !request.complete);
-        response(answer, &request.known).map(Response::new)
+        let response = response(answer, &request.known)?;
+        // The limit of gRPC also holds for a ruler in this process.
+        if response.encoded_len() > MAX_MESSAGE_BYTES {
+            return Err(Status::out_of_range("the answer is too large"));
+        }
+        Ok(Response::new(response))
     }
 }
 

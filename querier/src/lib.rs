@@ -48,7 +48,10 @@ use std::{sync::Arc, time::Duration};
 use cluster::{Cluster, Load, Membership, Past};
 use futures::{FutureExt as _, future::BoxFuture};
 use prometheus_client::registry::Registry;
-use proto::v1::{activity_server::ActivityServer, querier_server::QuerierServer};
+use proto::v1::{
+    activity_server::ActivityServer,
+    querier_server::{Querier, QuerierServer},
+};
 use runtime::{Components, Readiness, RunError, TaskError, Tasks, base_router};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -140,11 +143,14 @@ pub fn run(
             set_ready(false);
             Ok::<_, TaskError>(())
         });
-        let service = QuerierServer::new(grpc::Service {
+        let service = Arc::new(grpc::Service {
             engine: engine.for_rules(),
             guard: Arc::clone(&guard),
-        })
-        .max_encoding_message_size(proto::MAX_MESSAGE_BYTES);
+        });
+        let _registration = (engine.components.local)
+            .register::<dyn Querier>(settings.member.identity.grpc.clone(), service.clone());
+        let service =
+            QuerierServer::from_arc(service).max_encoding_message_size(proto::MAX_MESSAGE_BYTES);
         let activity = ActivityServer::new(activity::Service(engine.clone()))
             .max_encoding_message_size(proto::MAX_MESSAGE_BYTES);
         if let Some(counts) = engine.read_counts.clone() {

@@ -21,6 +21,8 @@ use crate::metrics::Metrics;
 const MAX_DELAY: Duration = Duration::from_secs(2);
 /// How long it waits for the other replicas after the first one. Queries cost less if the replicas are equal.
 const GRACE: Duration = Duration::from_millis(20);
+/// How long samples that nobody waits for stay back, so that the rules of a group share a write.
+const LINGER: Duration = Duration::from_millis(100);
 /// The time before a failed write is repeated.
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 /// How many samples may wait for a repetition.
@@ -38,6 +40,8 @@ struct Queues {
     n_added: u64,
     n_ended: u64,
     n_tried: u64,
+    /// The number of samples that were added when somebody last began to wait for them.
+    n_awaited: u64,
     /// Since when there have been samples that are not tried, without an attempt that succeeded.
     busy_since: Option<Instant>,
     /// The samples whose first attempt has failed, oldest first.
@@ -92,7 +96,8 @@ impl Outbox {
     /// Queues `samples`, the first `n_continued` of which belong to series that were written before.
     pub(crate) fn add(&self, samples: Vec<RuleSample>, n_continued: usize) {
         if !samples.is_empty() {
-            self.0.send_modify(|queues| {
+            self.0.send_if_modified(|queues| {
+                let is_first = queues.new.is_empty();
                 queues.n_added += samples.len() as u64;
                 queues.busy_since.get_or_insert_with(Instant::now);
                 queues
@@ -102,12 +107,14 @@ impl Outbox {
                         is_continued: i < n_continued,
                         is_stored: false,
                     }));
+                is_first
             });
         }
     }
 
     /// Waits until queries find the samples so far, or their first attempt has failed. If all replicas hang, only the first rule waits.
     pub(crate) async fn tried(&self) {
+        self.hurry();
         let mut queues = self.0.subscribe();
         let (n_added, busy_since) = {
             let queues = queues.borrow();
@@ -120,6 +127,7 @@ impl Outbox {
 
     /// Waits until all samples are stored, for at most `limit`. Returns the number of those that are not.
     pub(crate) async fn flush(&self, limit: Duration) -> u64 {
+        self.hurry();
         let n_left = |queues: &Queues| queues.n_added - queues.n_ended + queues.failed.len() as u64;
         let _ = timeout(
             limit,
@@ -127,6 +135,13 @@ impl Outbox {
         )
         .await;
         n_left(&self.0.borrow())
+    }
+
+    /// Ends the [`LINGER`] of the samples so far.
+    fn hurry(&self) {
+        self.0.send_if_modified(|queues| {
+            std::mem::replace(&mut queues.n_awaited, queues.n_added) < queues.n_added
+        });
     }
 
     /// Writes the samples as they come. Never returns.
@@ -160,6 +175,7 @@ impl Outbox {
             let is_next =
                 |q: &Queues| !q.new.is_empty() && q.n_tried + q.new.len() as u64 == q.n_added;
             drop(changes.wait_for(is_next).await.ok()?);
+            drop(timeout(LINGER, changes.wait_for(|q| q.n_awaited > q.n_tried)).await);
             let mut samples = Vec::new();
             self.0.send_modify(|queues| samples = queues.take_new());
             Some((samples, changes))
@@ -334,5 +350,36 @@ mod tests {
     async fn rules_go_on_while_ingesters_hang_and_their_samples_follow() {
         assert_eq!(delay_of_rules(true).await, 3 * GRACE);
         assert_eq!(delay_of_rules(false).await, MAX_DELAY);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn samples_share_a_write_until_somebody_waits_for_them() {
+        let (outbox, metrics) = (Outbox::default(), Metrics::new(&mut Registry::default()));
+        let (began, writes) = (Instant::now(), parking_lot::Mutex::new(Vec::new()));
+        let write = async |push: Push, _: Stored| {
+            writes.lock().push((began.elapsed(), push.n_series()));
+            Ok(())
+        };
+        let add = || {
+            outbox.add(
+                vec![(Labels::empty(), Timestamp::default(), Value::Float(1.0))],
+                0,
+            )
+        };
+        let pause = Duration::from_millis(10);
+        let rules = async {
+            for _ in 0..3 {
+                add();
+                sleep(pause).await;
+            }
+            outbox.tried().await;
+            add();
+            sleep(2 * LINGER).await;
+        };
+        tokio::select! {
+            () = rules => {}
+            () = outbox.write_new(&write, &metrics) => unreachable!(),
+        }
+        assert_eq!(*writes.lock(), [(3 * pause, 3), (3 * pause + LINGER, 1)]);
     }
 }

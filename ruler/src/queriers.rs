@@ -22,12 +22,12 @@ use parking_lot::Mutex;
 use promql::ast::VectorSelector;
 use proto::{
     CAUSES_KEY, MAX_MESSAGE_BYTES,
-    v1::{self, querier_client::QuerierClient},
+    v1::{self, querier_client::QuerierClient, querier_server::Querier},
 };
 use rules::{Answer, Causes, Demand, Incomplete, MissingData, QueryError, Rule, Source};
 use runtime::{Components, RequestMemory};
 use tokio::sync::watch;
-use tonic::{Code, Status};
+use tonic::{Code, Request, Status};
 
 use self::comparison::{Comparison, PROBE_LIMIT};
 use crate::states::States;
@@ -195,6 +195,10 @@ impl Queriers {
         address: &str,
         request: v1::InstantRequest,
     ) -> Result<v1::InstantResponse, Status> {
+        // In one process, gRPC would take a third of the time of a small rule.
+        if let Some(local) = self.components.local.get::<dyn Querier>(address) {
+            return Ok(local.instant(Request::new(request)).await?.into_inner());
+        }
         let client = QuerierClient::new(
             self.components
                 .channels

@@ -8,17 +8,17 @@ use crate::{Config, RuleGroup};
 
 /// The most text whose results are kept, for each kind of result.
 const MAX_TEXT_BYTES: u64 = 2 << 20;
-/// So few give the cache a single lock, and thus let one file fill it.
+/// The cache chooses its number of locks by this estimate. With a single lock, one file may be nearly as large as the cache.
 const N_EXPECTED_FILES: usize = 32;
 
 /// The results for valid files. All contexts that share them must have the same variables and the same check of templates.
 #[derive(Debug, Default)]
 pub struct ParsedFiles {
-    /// Main files, by their directory.
+    /// Main files. Their relative paths make the result depend on the directory.
     pub(crate) main: ByText<PathBuf, Config>,
-    /// Rule files, by their path and the scheme of their names.
+    /// Rule files. The result depends on the path, and on which names of metrics are valid.
     pub(crate) rules: ByText<(String, NameValidation), Vec<RuleGroup>>,
-    /// Files without secrets, by the sections that keep theirs.
+    /// Main files with their secrets hidden. The result depends on which sections keep their secrets.
     pub(crate) redacted: ByText<Vec<String>, String>,
 }
 

@@ -47,7 +47,7 @@ pub use self::{
         days::StoredDay,
         estimate::DiskShare,
         maintain::MaintenanceStats,
-        stats::{Counted, Stats, Totals},
+        stats::{Counted, Size, Stats, Totals},
         verify::VerifyReport,
     },
     write::{

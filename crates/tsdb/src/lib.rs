@@ -44,8 +44,8 @@ pub use db::{
     FORMAT, FloatReader, Grafter, InventoryEntry, Isolation, MAX_AHEAD, MaintenanceStats, Needs,
     NumberedSpan, OpenGroup, OpenTransfer, Options, OutgoingRow, PinnedSelection, PushOutcome,
     PushedSamples, ReceivedSeries, RejectedHistory, RejectedSample, RelayGroup, Retention,
-    SampleIndex, SealedPart, Selection, SentSeries, SeriesName, SeriesOrdinals, Stats, StoredDay,
-    Totals, TransferOutcome, Tsdb, VerifyReport, explicit_times,
+    SampleIndex, SealedPart, Selection, SentSeries, SeriesName, SeriesOrdinals, Size, Stats,
+    StoredDay, Totals, TransferOutcome, Tsdb, VerifyReport, explicit_times,
 };
 pub use error::{ErrorKind, RejectReason, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};

@@ -59,18 +59,18 @@ pub(super) async fn stats(
                 }
             }
         }
-        (db.stats(), db.stored_ranges(), cardinality, usage, groups)
+        (db.size(), db.stored_ranges(), cardinality, usage, groups)
     };
-    let (stats, days, cardinality, usage, groups) = serving.node.offload().run(collect).await;
-    let times = stats.time_range;
+    let (size, days, cardinality, usage, groups) = serving.node.offload().run(collect).await;
+    let times = size.time_range;
     Ok(v1::StatsResponse {
         days: days.into_iter().map(Into::into).collect(),
         queues: serving.forwarding.status(),
         ha_pairs: serving.pairs.status(),
-        n_series: stats.n_series,
-        n_groups: stats.n_groups,
+        n_series: size.n_series,
+        n_groups: size.n_groups,
         n_targets: serving.targets.len() as u64,
-        n_appended_samples: stats.totals.samples,
+        n_appended_samples: size.n_samples,
         min_time_millis: times.map_or(0, |range| range.start().as_millis()),
         max_time_millis: times.map_or(0, |range| range.end().as_millis()),
         index: cardinality.map(index_stats),

@@ -218,6 +218,11 @@ impl<N: Count> Buckets<N> {
         })
     }
 
+    /// Returns true if `other` has buckets at the same indexes.
+    pub(super) fn has_indexes_of(&self, other: &Self) -> bool {
+        self.runs == other.runs
+    }
+
     /// Returns the index of the first bucket.
     pub(super) fn first_index(&self) -> Option<i32> {
         self.runs.first().map(|run| run.first)

@@ -100,6 +100,9 @@ pub struct HistogramColumns {
     /// For each histogram, the sum of its [`Histogram::n_samples`] and of those before it.
     total_sizes: Vec<usize>,
     resets: Vec<usize>,
+    /// The positive and the negative buckets of the last histogram, and the column of each of its numbers.
+    last_buckets: [Buckets; 2],
+    last_places: Vec<usize>,
     max_numbers: usize,
     /// The memory of earlier columns.
     spare: Vec<Vec<f64>>,
@@ -129,10 +132,19 @@ impl HistogramColumns {
 
     /// Appends a histogram.
     pub fn push(&mut self, histogram: &Histogram) -> Option<()> {
-        let mut numbers = numbers(histogram).map(|(_, n)| n);
-        self.extend(histogram, 1, |column| {
-            numbers.next().map(|n| column.push(n))
-        })
+        self.begin(histogram, 1)?;
+        let totals = [histogram.count, histogram.zero_count];
+        let mut places = self.last_places.iter();
+        for numbers in [
+            &totals,
+            histogram.positive.counts(),
+            histogram.negative.counts(),
+        ] {
+            for (n, place) in numbers.iter().zip(&mut places) {
+                self.columns[*place].1.push(*n);
+            }
+        }
+        Some(())
     }
 
     /// Appends `n` histograms with the kind, the bounds and the buckets of `shape`. `append` adds their numbers to one column after the other.
@@ -142,33 +154,52 @@ impl HistogramColumns {
         n: usize,
         mut append: impl FnMut(&mut Vec<f64>) -> Option<()>,
     ) -> Option<()> {
-        if self.is_empty() {
+        self.begin(shape, n)?;
+        (self.last_places.iter()).try_for_each(|place| append(&mut self.columns[*place].1))
+    }
+
+    /// Counts `n` histograms like `shape`, whose numbers the caller appends to the columns at `last_places`.
+    fn begin(&mut self, shape: &Histogram, n: usize) -> Option<()> {
+        let n_before = self.len();
+        if n_before == 0 {
             self.bounds = Bounds::of(shape);
         }
         if shape.reset_hint == ResetHint::Gauge || !self.bounds.are_those_of(shape) {
             return None;
         }
-
-        let (n_before, mut place) = (self.len(), 0);
-        let max_fields = MAX_FIELDS.min(self.max_numbers / (n_before + n).max(1));
-        for (field, _) in numbers(shape) {
-            let others = self.columns[place..].iter();
-            place += others.take_while(|(other, _)| *other < field).count();
-            if self.columns.get(place).is_none_or(|(own, _)| *own != field) {
-                let column = self.spare.pop().unwrap_or_default();
-                self.columns.insert(place, (field, column));
-            }
-            if self.columns.len() > max_fields {
-                return None;
-            }
-            let (_, column) = &mut self.columns[place];
-            column.resize(n_before, 0.0);
-            append(column)?;
-            place += 1;
+        let [positive, negative] = &self.last_buckets;
+        if n_before == 0
+            || !(shape.positive.has_indexes_of(positive) && shape.negative.has_indexes_of(negative))
+        {
+            self.find_places(shape)?;
+        }
+        if self.columns.len() * (n_before + n) > self.max_numbers {
+            return None;
         }
 
         let (size, before) = (shape.n_samples(), self.size_before(n_before));
         self.total_sizes.extend((1..=n).map(|i| before + i * size));
+        Some(())
+    }
+
+    /// Finds or adds the columns of `shape`, and fills them with zeros for the histograms that have lacked them.
+    fn find_places(&mut self, shape: &Histogram) -> Option<()> {
+        self.last_buckets = [shape.positive.clone(), shape.negative.clone()];
+        self.last_places.clear();
+        let (n_before, mut place) = (self.len(), 0);
+        let max_fields = MAX_FIELDS.min(self.max_numbers / n_before.max(1));
+        for field in fields(shape) {
+            let others = self.columns[place..].iter();
+            place += others.take_while(|(other, _)| *other < field).count();
+            if self.columns.get(place).is_none_or(|(own, _)| *own != field) {
+                (self.columns.len() < max_fields).then_some(())?;
+                let column = self.spare.pop().unwrap_or_default();
+                self.columns.insert(place, (field, column));
+            }
+            self.columns[place].1.resize(n_before, 0.0);
+            self.last_places.push(place);
+            place += 1;
+        }
         Some(())
     }
 
@@ -213,15 +244,12 @@ impl HistogramColumns {
     }
 }
 
-/// Iterates over the numbers of a histogram apart from its sum, by ascending fields.
-fn numbers(histogram: &Histogram) -> impl Iterator<Item = (Field, f64)> {
-    let totals = [
-        (Field::Count, histogram.count),
-        (Field::Zero, histogram.zero_count),
-    ];
-    let positive = histogram.positive.iter();
-    let negative = histogram.negative.iter();
-    (totals.into_iter())
-        .chain(positive.map(|(index, n)| (Field::Positive(index), n)))
-        .chain(negative.map(|(index, n)| (Field::Negative(index), n)))
+/// Iterates over the fields of a histogram apart from its sum, ascending.
+fn fields(histogram: &Histogram) -> impl Iterator<Item = Field> {
+    let positive = (histogram.positive.iter()).map(|(index, _)| Field::Positive(index));
+    let negative = (histogram.negative.iter()).map(|(index, _)| Field::Negative(index));
+    [Field::Count, Field::Zero]
+        .into_iter()
+        .chain(positive)
+        .chain(negative)
 }

@@ -163,10 +163,14 @@ impl ActiveIndex {
         })
     }
 
-    /// Returns the series of the groups that `wanted` accepts, ascending.
-    pub(super) fn ids_of(&self, wanted: impl Fn(GroupKey) -> bool) -> impl Iterator<Item = u32> {
+    /// Returns the series of the groups that `wanted` accepts.
+    pub(super) fn ids_of(&self, wanted: impl Fn(GroupKey) -> bool) -> RoaringBitmap {
+        if self.dictionaries.values().all(|group| wanted(*group)) {
+            return self.all.clone();
+        }
         let located = self.all.iter().zip(self.series_refs(&self.all));
-        located.filter_map(move |(id, series)| wanted(series.group).then_some(id))
+        let ids = located.filter_map(|(id, series)| wanted(series.group).then_some(id));
+        RoaringBitmap::from_sorted_iter(ids).expect("the IDs ascend")
     }
 
     /// Returns the locations of the series `ids`, which must exist.

@@ -50,8 +50,7 @@ impl ActiveIndex {
         wanted: impl Fn(GroupKey) -> bool,
         selectors: &[Vec<Matcher>],
     ) -> RoaringBitmap {
-        let ids = RoaringBitmap::from_sorted_iter(self.ids_of(wanted)).expect("the IDs ascend");
-        let ids = ids - &self.dormant;
+        let ids = self.ids_of(wanted) - &self.dormant;
         let selected = selectors.iter().map(|matchers| self.matching(matchers));
         match selected.reduce(|all, more| all | more) {
             Some(selected) => ids & selected,
@@ -189,7 +188,12 @@ impl<'a> TopPairs<'a> {
         }
     }
 
+    /// Pairs must be offered in ascending order, so that one with as many series as the last of the top does not replace it.
     fn offer(&mut self, n_series: u64, name: &'a str, value: &'a str) {
+        let least = self.pairs.peek().filter(|_| self.pairs.len() == self.limit);
+        if least.is_some_and(|Reverse((n, _))| n_series <= *n) {
+            return;
+        }
         self.pairs.push(Reverse((n_series, Reverse((name, value)))));
         if self.pairs.len() > self.limit {
             self.pairs.pop();

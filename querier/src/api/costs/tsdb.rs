@@ -24,17 +24,20 @@ use crate::{
 const DEFAULT_LIMIT: usize = 10;
 /// The maximum length of the lists.
 const MAX_LIMIT: usize = 10_000;
-/// The minimum number of label values that each ingester reports, largest first. The count of a value that some ingesters omit
+/// The minimum number of label values that each of several ingesters reports, largest first. The count of a value that some ingesters omit
 /// is too low; such a value is far smaller than the first ones in the list.
 const MIN_PAIRS: usize = 1000;
 
 /// `/api/v1/status/tsdb`
 pub(crate) async fn tsdb(State(api): State<Arc<Api>>, params: Params) -> Answered {
     let limit = limit(&params)?;
-    let request = v1::StatsRequest {
+    let mut request = v1::StatsRequest {
         only_active: params.get("active") == "true",
         ..request(limit, None)
     };
+    if api.engine.cluster()?.members_of(v1::Role::Ingester).count() == 1 {
+        request.n_pairs = limit as u32;
+    }
     let asked = ask_about(&api, Vec::new(), request).await?;
     let mut sum = Sum::default();
     let mut times: Option<(i64, i64)> = None;
@@ -155,6 +158,10 @@ fn shares(cluster: &Cluster, lost: &BTreeSet<NodeId>) -> HashMap<NodeId, ShardSe
     let Some(map) = cluster.map() else {
         return HashMap::new();
     };
+    if let [only] = map.members() {
+        let is_asked = well.contains(only) || ill.contains(only);
+        return HashMap::from_iter(is_asked.then_some((*only, ShardSet::ALL)));
+    }
     for shard in Shard::all() {
         let first = |of: &BTreeSet<NodeId>| map.owners(shard).find(|node| of.contains(node));
         if let Some(node) = first(&well).or_else(|| first(&ill)) {
@@ -257,6 +264,11 @@ mod tests {
         assert!(!shares(&ill, &BTreeSet::new()).contains_key(&NodeId(2)));
         // Unhealthy ingesters report the shards that have no other replica.
         assert_eq!(n_missing(&ill, &[1]), 0);
+        let alone = cluster(&[Active]);
+        assert_eq!(
+            (n_missing(&alone, &[]), n_missing(&alone, &[1])),
+            (0, 65_536)
+        );
         assert_eq!(n_missing(&Cluster::default(), &[]), 65_536);
     }
 }

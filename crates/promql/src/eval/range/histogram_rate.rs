@@ -32,8 +32,21 @@ struct Reach<'a> {
 }
 
 impl Reach<'_> {
+    /// Returns true if the window has a reset, or no result.
+    fn is_irregular(&self) -> bool {
+        self.factor == 0.0 || !self.resets.is_empty()
+    }
+
+    /// Returns the result for a column, or zero if the window has none.
+    fn rate(&self, column: &[f64]) -> f64 {
+        if self.factor == 0.0 {
+            0.0
+        } else {
+            self.change(column) * self.factor
+        }
+    }
+
     /// Returns the increase of a column from the first to the last sample.
-    #[inline(always)]
     fn change(&self, column: &[f64]) -> f64 {
         let (baseline, later) = match self.resets {
             [reset, later @ ..] if *reset == self.first + 1 => (0.0, later),
@@ -62,6 +75,8 @@ impl<'a> Counters<'a> {
             return Column::default();
         }
 
+        // The loop over all windows is fastest without these few.
+        let irregular = Vec::from_iter((0..reaches.len()).filter(|i| reaches[*i].is_irregular()));
         let sums = Vec::from_iter(windows.floats.iter().map(|Sample { value, .. }| *value));
         let n_needed = if self.stats { 1 } else { usize::MAX };
         let counts = self.columns.columns().iter().take(n_needed);
@@ -69,10 +84,12 @@ impl<'a> Counters<'a> {
         let inputs = inputs.chain(counts.map(|(field, column)| (*field, column)));
         let rates = inputs.map(|(field, column)| {
             let mut rates = StepVec::filled(span.clone(), 0.0);
-            for (rate, reach) in rates.slice_mut(span.clone()).iter_mut().zip(&reaches) {
-                if reach.factor != 0.0 {
-                    *rate = reach.change(column) * reach.factor;
-                }
+            let all = rates.slice_mut(span.clone());
+            for (rate, reach) in all.iter_mut().zip(&reaches) {
+                *rate = (column[reach.last] - column[reach.first]) * reach.factor;
+            }
+            for &i in &irregular {
+                all[i] = reaches[i].rate(column);
             }
             (field, rates)
         });

@@ -37,6 +37,19 @@ pub struct Stats {
     pub store: StoreUsage,
 }
 
+/// The part of [`Stats`] that needs no look at each group.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Size {
+    /// Groups in memory.
+    pub n_groups: u64,
+    /// Series in memory.
+    pub n_series: u64,
+    /// Samples that were appended since the database was opened.
+    pub n_samples: u64,
+    /// The time range of all stored samples.
+    pub time_range: Option<TimeRange>,
+}
+
 /// What a database has counted since it was opened.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Totals {
@@ -119,6 +132,19 @@ impl Tsdb {
             ids &= active;
         }
         (index, ids)
+    }
+
+    /// Returns the current size.
+    pub fn size(&self) -> Size {
+        let n_scraped = self.head.groups.read().len();
+        let n_pushed = self.head.pushed_groups.read().len();
+        let n_series = self.head.index.read().len();
+        Size {
+            n_groups: (n_scraped + n_pushed) as u64,
+            n_series,
+            n_samples: self.counters.samples.load(Relaxed),
+            time_range: self.times.range(),
+        }
     }
 
     /// Returns the current statistics.

@@ -23,8 +23,9 @@ const LABELS_BYTES: u64 = 16 << 20;
 const INSTANCES_BYTES: u64 = 8 << 20;
 const POSTINGS_BYTES: u64 = 4 << 20;
 const VALUES_BYTES: u64 = 16 << 20;
-/// The cache of columns has one lock, and a column may fill half of it. That is enough for an index of two million series.
+/// A column may take half of this size, which suffices for an index of two million series.
 const COLUMNS_BYTES: usize = 16 << 20;
+/// The cache chooses its number of locks by this estimate. With a single lock, one entry may be nearly as large as the cache.
 const N_EXPECTED_COLUMNS: usize = 32;
 /// Gives each other cache four locks. More would lower the size of the largest entry, which is the share of one lock.
 const N_EXPECTED: usize = 4 * 32;
@@ -257,7 +258,7 @@ impl Families {
         Ok(ids)
     }
 
-    /// Returns the label `name` of all series in `index`, unless that is too large to be cached.
+    /// Returns the value that each series in `index` has for the label `name`. Returns `None` if the cache has no room for so many series.
     pub(crate) fn column_in(
         &self,
         index: IndexId,
