@@ -93,7 +93,7 @@ test("the subject and the history of an alert are words", () => {
   equal(subjectText({ ...pod("search"), kind: "workload" }), "workload search in shop");
   equal(subjectText(node("n")), "node n");
   equal(plain(historyText({ start: 0, end: null, firings: 1 }, 600)), `Active since ${when(0)}, for 10 min. It fired once in the last week.`);
-  equal(plain(historyText({ start: 0, end: 300, firings: 3 }, 600)), "It has ended. It began at 1 Jan 00:00, and was last active at 1 Jan 00:05, after 5 min. It fired three times in the last week.");
+  equal(plain(historyText({ start: 0, end: 300, firings: 3 }, 600)), "This episode has ended. It lasted from 1 Jan 00:00 to 1 Jan 00:05, for 5 min. The alert fired three times in the last week.");
   equal(historyText({ start: 0, end: null, firings: 0 }, 1).endsWith("It has not fired in the last week."), true);
   deepEqual([-180, -15, 0, 7200].map(offsetText).map(plain), ["3 min earlier", "together", "together", "2 h later"]);
 });

@@ -24,6 +24,7 @@ const MIN_RATE_TIME: Millis = Millis::from_seconds(120);
 pub(crate) fn attribute(
     reader: &mut Reader<'_>,
     observation: &Observation,
+    baseline: Millis,
     answer: &mut Answer,
 ) -> Result<()> {
     let table = &observation.table;
@@ -108,7 +109,7 @@ pub(crate) fn attribute(
         .map_or_else(|| (0..leaves.len()).collect(), |finding| finding.leaves);
     (answer.related, answer.clues) = reader.optional(
         "the other metrics of the targets were not compared",
-        |reader| related(reader, observation, affected, &leaves),
+        |reader| related(reader, observation, baseline, affected, &leaves),
     )?;
     Ok(())
 }
@@ -166,6 +167,7 @@ fn cause(
 fn related(
     reader: &mut Reader<'_>,
     observation: &Observation,
+    baseline: Millis,
     mut affected: Vec<usize>,
     leaves: &[Leaf],
 ) -> Result<(Vec<Related>, Clues)> {
@@ -184,6 +186,13 @@ fn related(
             grid.times[last],
         )
     };
+    // Young series get a short baseline. Those that have appeared with the trouble have none before it, but other metrics do.
+    let start = grid.marked.start() - baseline;
+    let quarter = Millis::new(baseline.as_millis() / 4);
+    let before = match grid.baseline.start() > start + quarter {
+        true => TimeRange::between(start, grid.marked.start() - quarter),
+        false => time(change.usual[0], change.usual[change.usual.len() * 3 / 4]),
+    };
     let is_established = |leaf: &&usize| !leaves[**leaf].is_new && !leaves[**leaf].is_gone;
     let established = affected.iter().filter(is_established);
     let comparison = Comparison {
@@ -196,7 +205,7 @@ fn related(
             .filter(|(_, leaf)| !leaf.is_gone)
             .map(|(labels, _)| labels)
             .collect(),
-        before: time(change.usual[0], change.usual[change.usual.len() * 3 / 4]),
+        before,
         during: time(change.first_step(), change.last_step()),
         asked: measure
             .terms()

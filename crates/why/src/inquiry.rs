@@ -194,7 +194,7 @@ fn attempt(
                 ));
             }
             if observation.has_changed() {
-                attribute(&mut reader, &observation, &mut answer)?;
+                attribute(&mut reader, &observation, baseline, &mut answer)?;
                 reader.optional("yesterday was not compared", |reader| {
                     yesterday::compare(reader, &observation)
                 })?;

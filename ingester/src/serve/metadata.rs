@@ -1,6 +1,7 @@
 //! The response to `Metadata`.
-use std::{collections::HashSet, sync::Arc};
+use std::sync::Arc;
 
+use foldhash::HashSet;
 use prost::Message as _;
 use proto::v1;
 
@@ -16,7 +17,7 @@ pub(super) fn messages(
     request: &v1::MetadataRequest,
 ) -> Messages<v1::MetadataResponse> {
     let is_wanted = |entry: &MetricMetadata| request.metric.is_empty() || entry.0 == request.metric;
-    let (mut scraped, mut seen) = (Vec::new(), HashSet::new());
+    let (mut scraped, mut seen) = (Vec::new(), HashSet::default());
     for state in targets.all() {
         for entry in state.metadata().iter().filter(|entry| is_wanted(entry)) {
             if !request.without_targets {

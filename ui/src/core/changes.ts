@@ -5,6 +5,7 @@ import { clock, DAY } from "./clock";
 import type { ClusterState } from "./cluster";
 import { list, short, whole } from "./format";
 import { optional } from "./gaps";
+import { labelsKey } from "./labels";
 import { numbers, overTime, type Series } from "./promql";
 import { aligned } from "./step";
 
@@ -29,6 +30,9 @@ export interface Change {
 
 /** The resolution of changes that have no timestamp of their own, in seconds. */
 const STEP = 300;
+/** The resolution of the newest rollbacks, and the number of steps that are looked at so closely. */
+const FINE_STEP = 10;
+const MOST_REFINED = 3;
 /** The least increase of the series of a job that is a change: a number and a factor. */
 const JUMP = { series: 500, factor: 1.25 };
 
@@ -49,7 +53,7 @@ export async function loadChanges(time: number, signal: AbortSignal): Promise<Ch
   const [rollouts, rollbacks, starts, versions, sizes, members = []] = await Promise.all([
     numbers(`${ROLLOUTS} > ${since}`, time, signal),
     // The step after the present shows a rollback at once.
-    overDay(ROLLBACKS, time + STEP),
+    overDay(ROLLBACKS, time + STEP).then((all) => rollbacksOf(all, time, signal)),
     numbers(`max by (job, instance, pod) (process_start_time_seconds) > ${since}`, time, signal),
     overDay("max(pleiades_discoverer_config_version)"),
     overDay("sum by (job) (scrape_samples_post_metric_relabeling)"),
@@ -59,13 +63,16 @@ export async function loadChanges(time: number, signal: AbortSignal): Promise<Ch
   const isRolledOut = (pod: string, at: number) => rollouts.some(({ labels, value }) => pod.startsWith(`${labels["owner_name"]}-`) && Math.abs(at - value) < STEP);
   return [
     ...rollouts.map(({ labels, value }) => ({ at: value, text: `${labels["owner_name"]} started a rollout`, more: `in ${labels["namespace"]}`, names: [labels["owner_name"]], namespace: labels["namespace"], isNamed: true })),
-    ...rollbacks.flatMap((series) => rollbacksOf(series, time)),
+    ...rollbacks,
     ...startsOf(processes.filter(({ instance, at }) => !isRolledOut(instance, at))),
     ...versions.flatMap(records).map(({ at }) => ({ at, isRough: true, text: "the configuration changed", isNamed: false })),
     ...sizes.flatMap(newSeries),
     ...members,
   ].sort((a, b) => b.at - a.at);
 }
+
+/** Returns the mark of a change in a graph. That of a rough one may lie after its effects, and says so. */
+export const markOf = (change: Change): { at: number; text: string } => ({ at: change.at, text: change.isRough ? `${timeOf(change)} ${change.text}` : change.text });
 
 export const timeOf = ({ at, isRough }: Pick<Change, "at" | "isRough">): string => (isRough ? `by ${clock(at)}` : clock(at));
 
@@ -95,8 +102,17 @@ export function newSeries(sizes: Series): Change[] {
     .map(({ at, value, before }) => ({ at, isRough: true, text: `${sizes.metric["job"]} added ${short(value - before)} series`, more: `It had ${short(before)} before`, isNamed: true, isEffect: true, page: "cardinality" }));
 }
 
-function rollbacksOf({ metric: { owner_name: name, namespace }, values = [] }: Series, time: number): Change[] {
-  return values.map(([at]) => ({ at: Math.min(at, time), isRough: true, text: `${name} returned to an earlier revision`, more: `in ${namespace}`, names: [name], namespace, isNamed: true }));
+/** Turns the results of `ROLLBACKS` into changes. The newest ones get a finer time. */
+async function rollbacksOf(all: Series[], time: number, signal: AbortSignal): Promise<Change[]> {
+  const found = all.flatMap(({ metric, values = [] }) => values.map(([end]) => ({ metric, end })));
+  const ends = [...new Set(found.map(({ end }) => end))].sort((a, b) => b - a).slice(0, MOST_REFINED);
+  const refine = async (end: number) => [end, await optional(overTime(ROLLBACKS, { start: end - STEP, end }, FINE_STEP, signal), signal)] as const;
+  const refined = new Map(await Promise.all(ends.map(refine)));
+  return found.map(({ metric, end }) => {
+    const { owner_name: name, namespace } = metric;
+    const at = refined.get(end)?.data.result.find((one) => labelsKey(one.metric) === labelsKey(metric))?.values?.[0]?.[0];
+    return { at: Math.min(at ?? end, time), isRough: at === undefined, text: `${name} returned to an earlier revision`, more: `in ${namespace}`, names: [name], namespace, isNamed: true };
+  });
 }
 
 /** Returns the ingesters that joined, left or became unhealthy. */

@@ -10,6 +10,11 @@ import { runbookLink } from "../core/runbook";
 /** These annotations have their own place. */
 const SHOWN_ELSEWHERE = ["summary", "description", "message", "runbook_url"];
 
+/** Shows what stands between backticks as code. */
+export function WithCode({ text }: { text: string }): JSX.Element {
+  return <>{text.split(/`([^`]+)`/).map((part, i) => (i % 2 === 0 ? part : <code key={i}>{part}</code>))}</>;
+}
+
 /** Lists annotations such as `dashboard`. Only http and https URLs are links. */
 export function OtherAnnotations({ annotations }: { annotations: Labels }): JSX.Element {
   const others = Object.entries(annotations).filter(([name, text]) => text !== "" && !SHOWN_ELSEWHERE.includes(name));

@@ -4,8 +4,9 @@ import { serve, withCluster } from "./cluster.mjs";
 import { queryPath, runChecks } from "./session.mjs";
 
 /** Sends one gauge by OTLP. `samples` are pairs of an age in seconds and a value. */
-async function push(cluster, job, name, samples) {
-  const dataPoints = samples.map(([age, asDouble]) => ({ asDouble, timeUnixNano: `${Date.now() - age * 1000}000000` }));
+async function push(cluster, job, name, samples, labels = {}) {
+  const attributes = Object.entries(labels).map(([key, stringValue]) => ({ key, value: { stringValue } }));
+  const dataPoints = samples.map(([age, asDouble]) => ({ attributes, asDouble, timeUnixNano: `${Date.now() - age * 1000}000000` }));
   const resource = { attributes: [{ key: "service.name", value: { stringValue: job } }] };
   const body = JSON.stringify({ resourceMetrics: [{ resource, scopeMetrics: [{ metrics: [{ name, gauge: { dataPoints } }] }] }] });
   const response = await fetch(`${cluster.url}/api/v1/otlp/v1/metrics`, { method: "POST", headers: { "Content-Type": "application/json" }, body });
@@ -46,6 +47,22 @@ const checks = {
     await open("/explore?job=batch&range=30m");
     await sees(/2 of 3 metrics of batch differ .* stopped and vanished are gone\./);
     assert.deepEqual(await textsOf(page.locator(".card p")), ["stopped gone", "vanished gone", "alive same"]);
+  },
+
+  async "a rollback is a change with its time, and a start from zero is none"({ page, open, sees, cluster }) {
+    const sets = { "api-old": (age) => (age > 900 ? 0 : 3), "api-new": (age) => (age > 900 ? 3 : 0), "idle-only": (age) => (age > 900 ? 0 : 3) };
+    const created = Date.now() / 1000 - 200_000;
+    for (const [replicaset, replicas] of Object.entries(sets)) {
+      const send = (name, value, more) => push(cluster, "state", name, steady(2400, 0).map(([age]) => [age, value(age)]), { namespace: "shop", replicaset, ...more });
+      await send("kube_replicaset_spec_replicas", replicas);
+      await send("kube_replicaset_created", () => created);
+      await send("kube_replicaset_owner", () => 1, { owner_kind: "Deployment", owner_name: replicaset.split("-")[0] });
+    }
+    await open("/");
+    await sees("api returned to an earlier revision");
+    const rollbacks = await textsOf(page.locator(".changes li", { hasText: "returned to" }));
+    assert.equal(rollbacks.length, 1);
+    assert.doesNotMatch(rollbacks[0], /^by /);
   },
 
   async "a window that is too short is made longer"({ page, open, sees, click, cluster }) {

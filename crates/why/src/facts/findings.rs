@@ -27,7 +27,7 @@ pub(super) fn sentences(
         let texts = Vec::from_iter(clues.iter().take(MAX_NAMED).map(|clue| mean_move(clue)));
         moves = Some(format!("on average, {}", texts.join(", and ")));
     }
-    let related = moves.map(|moves| format!("On {}, {moves}.", place(&search.clues)));
+    let related = moves.map(|moves| format!("On {}, {moves}.", place(&search.clues, cause)));
     Ok(Vec::from_iter(
         cause.map(explanation).into_iter().chain(related),
     ))
@@ -79,10 +79,12 @@ fn change(before: f64, after: f64) -> String {
     }
 }
 
-fn place(clues: &Clues) -> String {
+/// Names the targets of the `clues`, which are those of the `cause` if there is one.
+fn place(clues: &Clues, cause: Option<&Cause>) -> String {
+    let whose = cause.map_or("the targets of the alert", |_| "the same targets");
     match clues.n_targets {
-        None => "the same targets".to_owned(),
-        Some(n) => format!("{n} of the same targets"),
+        None => whose.to_owned(),
+        Some(n) => format!("{n} of {whose}"),
     }
 }
 

@@ -20,6 +20,8 @@
 //! A sentence that states a speed takes it from `deriv`. `rate` is too low for a series that is younger than its range.
 //! A container has a series for each of its starts, so speeds add up only after a `max` by container.
 //!
+//! A pushed series may end without a staleness marker, so one that exists only during a state needs the confirmation of a gauge.
+//!
 //! A sentence in the present tense needs a query without a window. One with `since` must state all that its query requires.
 //!
 //! Sentences are written like annotations. They also have these labels:
@@ -194,7 +196,8 @@ pub(super) const TABLE: &[Row] = &[
 
     // Pods
     row(Cause, PODS,
-        r#"max by (namespace, pod, container, reason) ({__name__=~"kube_pod_(init_)?container_status_waiting_reason",$pods,reason!~"CrashLoopBackOff|ContainerCreating|PodInitializing"}) == 1"#,
+        r#"max by (namespace, pod, container, reason) ({__name__=~"kube_pod_(init_)?container_status_waiting_reason",$pods,reason!~"CrashLoopBackOff|ContainerCreating|PodInitializing"}) == 1
+           unless on (namespace, pod, container) {__name__=~"kube_pod_(init_)?container_status_running",$pods} == 1"#,
         "The container {{$labels.container}} of {{$labels.pod}} has been waiting with {{$labels.reason}} {{$labels.since}}."),
     row(Cause, PODS,
         r#"max by (namespace, pod, container) ({__name__=~"kube_pod_(init_)?container_status_restarts_total",$pods} - min_over_time({__name__=~"kube_pod_(init_)?container_status_restarts_total",$pods}[$window] @ $end)) > 0
@@ -267,7 +270,8 @@ pub(super) const TABLE: &[Row] = &[
            unless on (job_name) label_replace(kube_pod_owner{$pods,owner_kind="Job"}, "job_name", "$1", "owner_name", "(.+)")"#,
         "In the same namespace, the job {{$labels.job_name}} started at {{$labels.time}}."),
     row(Symptom, PODS,
-        r#"max by (namespace, pod, container, reason) ({__name__=~"kube_pod_(init_)?container_status_waiting_reason",$pods,reason=~"CrashLoopBackOff|ContainerCreating"}) == 1"#,
+        r#"max by (namespace, pod, container, reason) ({__name__=~"kube_pod_(init_)?container_status_waiting_reason",$pods,reason=~"CrashLoopBackOff|ContainerCreating"}) == 1
+           unless on (namespace, pod, container) {__name__=~"kube_pod_(init_)?container_status_running",$pods} == 1"#,
         "The container {{$labels.container}} of {{$labels.pod}} is waiting with {{$labels.reason}}."),
     row(Symptom, PODS,
         r#"max by (namespace, pod) (kube_pod_status_ready{$pods,condition="true"}) == 0 and on (namespace, pod) min by (namespace, pod) (kube_pod_container_status_running{$pods}) == 1"#,

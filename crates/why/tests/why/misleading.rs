@@ -223,7 +223,8 @@ fn a_change_of_a_pod_has_the_time_and_the_extent_of_its_workload() {
         let world = cluster();
         for (n, minute) in [1, 2].into_iter().zip(minutes) {
             let own = format!("namespace='shop',pod='search-{n}',container='app'");
-            let before = format!("{metric}{{{own},{}}} {}x{} _", old.0, old.1, minute - 1);
+            let end = if old.0 == new.0 { "" } else { " _" };
+            let before = format!("{metric}{{{own},{}}} {}x{}{end}", old.0, old.1, minute - 1);
             world.load_from(0, &before);
             world.load_from(minute, &format!("{metric}{{{own},{}}} {}x20", new.0, new.1));
         }
@@ -255,4 +256,21 @@ fn a_change_of_a_pod_has_the_time_and_the_extent_of_its_workload() {
         "The cpu limit of app was lowered to 2 at 01:00."
     );
     assert_eq!(limit("search-2", [60, 100]), "");
+}
+
+#[test]
+fn a_running_container_is_not_waiting_because_its_reason_lacks_an_end() {
+    let (world, own) = (cluster(), format!("{POD},container='app'"));
+    for reason in ["ContainerCreating", "ErrImagePull"] {
+        let waiting =
+            format!("kube_pod_container_status_waiting_reason{{{own},reason='{reason}'}} 1");
+        world.load_from(69, &waiting);
+    }
+    world.step("kube_pod_container_status_running", &own, 0, 1);
+    world.step("errors", POD, 0, 1);
+    let known = facts(world, "errors > 0", POD).known;
+    assert!(
+        known.iter().all(|fact| !fact.text.contains("waiting")),
+        "{known:?}"
+    );
 }

@@ -16,7 +16,7 @@ import { AlertDetails } from "./AlertDetails";
 import type { Firing, History } from "./history";
 import { Days, Timeline } from "./Timeline";
 
-export function ActiveAlerts({ all, history, rules, filter }: { all: ActiveAlert[]; history: History | undefined; rules: Loaded; filter: string }) {
+export function ActiveAlerts({ all, hasWatchdog, history, rules, filter }: { all: ActiveAlert[]; hasWatchdog: boolean; history: History | undefined; rules: Loaded; filter: string }) {
   const active = all.filter(({ alert }) => isWanted(alert.labels, filter));
   const keys = new Set(all.map(({ alert }) => labelsKey(alert.labels)));
   // An alert that is missing from an incomplete list may still fire.
@@ -46,7 +46,7 @@ export function ActiveAlerts({ all, history, rules, filter }: { all: ActiveAlert
           {active.length === 0 && (
             <tr>
               <td colSpan={7} class="second">
-                <Reassurance of={[rules]}>{all.length === 0 ? "No alert is active." : "No active alert matches."}</Reassurance>
+                <Reassurance of={[rules]}>{all.length === 0 ? "No alert is active" : "No active alert matches"}{hasWatchdog ? ", apart from the Watchdog." : "."}</Reassurance>
               </td>
             </tr>
           )}

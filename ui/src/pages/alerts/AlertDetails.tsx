@@ -13,7 +13,7 @@ import { aligned, niceStep } from "../../core/step";
 import type { Threshold } from "../../core/threshold";
 import { unitOf } from "../../core/units";
 import { alertQuestion, whyLink } from "../../core/why";
-import { OtherAnnotations, SilenceLink } from "../../parts/alert";
+import { OtherAnnotations, SilenceLink, WithCode } from "../../parts/alert";
 import { Freshness } from "../../parts/freshness";
 
 export function AlertDetails({ alert, rule, threshold }: { alert: Alert; rule: Rule; threshold: Threshold | undefined }) {
@@ -29,13 +29,14 @@ export function AlertDetails({ alert, rule, threshold }: { alert: Alert; rule: R
   const { data } = loaded;
   const unit = unitOf(expression);
   const { summary, description, message, runbook_url } = alert.annotations;
+  const details = description ?? message;
   const runbook = runbookLink(runbook_url);
   return (
     <div class="details">
       <div>
         {alert.keepFiringSince && <p>{recoveryText(alert)}</p>}
         {summary && <p>{summary}</p>}
-        {(description ?? message) && <p class="second">{description ?? message}</p>}
+        {details && <p class="second"><WithCode text={details} /></p>}
         <OtherAnnotations annotations={alert.annotations} />
         <p>
           {Object.entries(alert.labels).map(([name, value]) => (

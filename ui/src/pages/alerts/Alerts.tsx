@@ -1,5 +1,5 @@
 // What fires, and is the rule any good?
-import { activeAlerts, loadRules, type ActiveAlert } from "../../core/alerts";
+import { activeAlerts, loadRules, WATCHDOG, type ActiveAlert } from "../../core/alerts";
 import { teamName } from "../../core/api";
 import { capital, count } from "../../core/format";
 import { areFresh, useLoad, type Loaded } from "../../core/load";
@@ -30,10 +30,11 @@ export function Alerts() {
   if (!groups) return <Unloaded of={loaded} />;
   const active = activeAlerts(groups);
   const all = groups.flatMap((group) => group.rules);
+  const hasWatchdog = all.some(({ name, alerts }) => name === WATCHDOG && !!alerts?.length);
   const failing = all.filter((rule) => rule.health === "err");
   return (
     <>
-      <Sentence active={active} history={history} nRules={all.length} rules={loaded} />
+      <Sentence active={active} history={history} nRules={all.length} hasWatchdog={hasWatchdog} rules={loaded} />
       <Freshness of={loaded} />
       <Freshness of={history} about="The last week" />
       {routing.value.warnings.map((warning) => (
@@ -59,7 +60,7 @@ export function Alerts() {
           <Filter label="Name or label, such as team=shop" value={filter} onChange={setFilter} width={250} />
         </header>
         {show === "active" ? (
-          <ActiveAlerts all={active} history={history.data} rules={loaded} filter={filter} />
+          <ActiveAlerts all={active} hasWatchdog={hasWatchdog} history={history.data} rules={loaded} filter={filter} />
         ) : show === "silences" ? (
           <Silences active={active} filter={filter} />
         ) : show === "unmatched" ? (
@@ -73,14 +74,14 @@ export function Alerts() {
   );
 }
 
-function Sentence({ active, history, nRules, rules }: { active: ActiveAlert[]; history: Loaded<History>; nRules: number; rules: Loaded }) {
+function Sentence({ active, history, nRules, hasWatchdog, rules }: { active: ActiveAlert[]; history: Loaded<History>; nRules: number; hasWatchdog: boolean; rules: Loaded }) {
   const urgent = active.filter(({ level }) => level === "now").length;
   const muted = active.filter(({ level }) => level === "fine").length;
   const pending = active.filter(({ alert }) => alert.state === "pending").length;
   const warnings = active.length - urgent - muted - pending;
   const often = history.data?.mostOften;
   const more = often && often.times > 2 ? `${often.name} fired ${areFresh(history) ? "" : "at least "}${often.times} times this week.` : nRules === 0 ? (teamName.value ? "No rule is about this team." : "There are no rules: check rule_files in the configuration.") : "";
-  if (active.length === 0) return <GoodAnswer of={[rules]} whether="anything fires" more={more}>Nothing fires.</GoodAnswer>;
+  if (active.length === 0) return <GoodAnswer of={[rules]} whether="anything fires" more={more}>{hasWatchdog ? "Nothing fires but the Watchdog." : "Nothing fires."}</GoodAnswer>;
   const parts = [
     urgent > 0 ? count(urgent, "alert needs you", "alerts need you") : areFresh(rules) && "no alert is urgent",
     warnings > 0 && count(warnings, "of low severity fires", "of low severity fire"),

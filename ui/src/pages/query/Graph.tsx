@@ -3,7 +3,7 @@ import { useMemo, useState } from "preact/hooks";
 import { Chart } from "../../chart/Chart";
 import { linesToDraw, omissionsOf } from "../../chart/drawn";
 import type { Lines } from "../../chart/lines";
-import { possibleCauses } from "../../core/changes";
+import { markOf, possibleCauses } from "../../core/changes";
 import { changes } from "../../core/day";
 import type { Unit } from "../../core/format";
 import { seriesText } from "../../core/labels";
@@ -29,7 +29,7 @@ export function Graph(props: { lines: Lines; expression: string; grid: Grid; pan
   const alone = shown.length === 1 && lines.length > 1 && own;
   const { start, end } = grid.range;
   const inRange = changes.value.filter(({ at }) => at > start && at < end);
-  const marks = useMemo(() => possibleCauses(inRange, lines.map(({ labels }) => labels)).slice(0, MOST_MARKS).reverse(), [JSON.stringify(inRange), lines]);
+  const marks = useMemo(() => possibleCauses(inRange, lines.map(({ labels }) => labels)).slice(0, MOST_MARKS).map(markOf).reverse(), [JSON.stringify(inRange), lines]);
   /** Isolates a line; with ⌘ or Ctrl, adds or removes it. */
   const choose = (key: string, isAdded: boolean) => {
     const isAlone = chosen.size === 1 && chosen.has(key);

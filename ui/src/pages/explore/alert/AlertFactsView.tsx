@@ -11,7 +11,7 @@ import { muteText, routing } from "../../../core/routing";
 import { runbookLink } from "../../../core/runbook";
 import { exploreLink } from "../../../core/subjects";
 import { alertQuestion, whyLink, type AlertFacts } from "../../../core/why";
-import { OtherAnnotations, SilenceLink } from "../../../parts/alert";
+import { OtherAnnotations, SilenceLink, WithCode } from "../../../parts/alert";
 import { Answer, Badge, Panel } from "../../../parts/basics";
 import { queryLink, rangeParams } from "../why/links";
 import { Warnings } from "../why/Why";
@@ -38,12 +38,13 @@ export function AlertFactsView({ facts, isOld }: { facts: AlertFacts; isOld: boo
 function About({ facts }: { facts: AlertFacts }): JSX.Element {
   const { name, labels, subject, annotations } = facts;
   const { alertname: _, ...others } = labels;
-  const texts = new Set([annotations.summary, annotations.description, annotations.message].filter(Boolean));
+  const texts = new Set([annotations.summary, annotations.description, annotations.message].flatMap((text) => text || []));
   const runbook = runbookLink(facts.runbook);
   const all = { ...labels, alertname: name };
   const muted = facts.end === null && muteText(routing.value.routes.get(labelsKey(all)));
-  const active = facts.end === null && allActiveAlerts.value.find(({ alert }) => labelsKey(alert.labels) === labelsKey(all));
-  const recovery = active && recoveryText(active.alert);
+  const active = allActiveAlerts.value.find(({ alert }) => labelsKey(alert.labels) === labelsKey(all))?.alert;
+  const recovery = facts.end === null && active && recoveryText(active);
+  const activeSince = active ? Date.parse(active.activeAt) / 1000 : -Infinity;
   // The subject of an ended alert may be gone by now.
   const metrics = subject && exploreLink(subject, labels, facts.end === null ? {} : rangeParams(rangeOfFacts(facts)));
   return (
@@ -57,6 +58,11 @@ function About({ facts }: { facts: AlertFacts }): JSX.Element {
           <span class="second">{historyText(facts, Date.now() / 1000)}</span>
         </p>
         {recovery && <p>{recovery}</p>}
+        {facts.end !== null && activeSince > facts.end && (
+          <p>
+            <a href={whyLink(alertQuestion(all))}>The alert has been active again since {when(activeSince)}.</a>
+          </p>
+        )}
         {muted && (
           <p>
             <Badge level="fine">Muted</Badge> <span class="second">{muted}</span>
@@ -64,7 +70,7 @@ function About({ facts }: { facts: AlertFacts }): JSX.Element {
         )}
         {[...texts].map((text) => (
           <p key={text} class="second annotation">
-            {text}
+            <WithCode text={text} />
           </p>
         ))}
         <OtherAnnotations annotations={annotations} />
@@ -119,7 +125,7 @@ function FactList({ facts: { facts, at }, range }: { facts: AlertFacts; range: R
 
 function Alongside({ facts }: { facts: AlertFacts }): JSX.Element {
   return (
-    <Panel title="What began with it" label="What began with it">
+    <Panel title="What began with it" label="What began with it" about="on the same node or workload">
       <ul>
         {facts.alongside.map(({ name, labels, subject, start, count }) => (
           <li key={name + labelsKey(labels)} data-row>

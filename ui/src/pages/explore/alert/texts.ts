@@ -21,9 +21,9 @@ export function subjectText({ kind, name, namespace, workload }: Subject): strin
 
 /** Says when the alert was active, and how often it has fired. */
 export function historyText({ start, end, firings }: Pick<AlertFacts, "start" | "end" | "firings">, now: number): string {
-  const time = end === null ? `Active since ${when(start)}, for ${elapsed(now - start)}.` : `It has ended. It began at ${when(start)}, and was last active at ${when(end)}, after ${elapsed(end - start)}.`;
+  const time = end === null ? `Active since ${when(start)}, for ${elapsed(now - start)}.` : `This episode has ended. It lasted from ${when(start)} to ${when(end)}, for ${elapsed(end - start)}.`;
   const often = firings === 0 ? "has not fired" : `fired ${firings === 1 ? "once" : count(firings, "time")}`;
-  return `${time} It ${often} in the last week.`;
+  return `${time} ${end === null ? "It" : "The alert"} ${often} in the last week.`;
 }
 
 /** Says how long before or after the alert of the page another one began. */

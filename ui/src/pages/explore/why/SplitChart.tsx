@@ -4,7 +4,7 @@ import { useMemo } from "preact/hooks";
 import { Chart } from "../../../chart/Chart";
 import { linesToDraw } from "../../../chart/drawn";
 import { linesOf, Palette, type Line } from "../../../chart/lines";
-import { possibleCauses } from "../../../core/changes";
+import { markOf, possibleCauses } from "../../../core/changes";
 import { changes } from "../../../core/day";
 import { exactQuantity, whole, type Unit } from "../../../core/format";
 import { useLoad } from "../../../core/load";
@@ -40,7 +40,7 @@ export function SplitChart(props: { title: string; findings: Findings; split: Fi
   const inRange = changes.value.filter(({ at }) => at > range.start && at < range.end);
   // Beside the facts about a subject, the rollout of another workload would look like a cause.
   const isStrict = !!findings.alert?.subject;
-  const marks = useMemo(() => possibleCauses(inRange, [findings.scope, ...causes.map(({ common }) => common)], { isStrict }).slice(0, 3).reverse(), [JSON.stringify(inRange), findings]);
+  const marks = useMemo(() => possibleCauses(inRange, [findings.scope, ...causes.map(({ common }) => common)], { isStrict }).slice(0, 3).map(markOf).reverse(), [JSON.stringify(inRange), findings]);
   return (
     <Panel
       title={split ? `${props.title} by ${split.name}` : props.title}

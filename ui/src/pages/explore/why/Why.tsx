@@ -95,7 +95,7 @@ export function Evidence({ title, findings, range }: { title: string; findings: 
         <section class="panel ranking" aria-label="Split by">
           <p>
             <b>Split by</b>
-            {causes[0] ? "how much of the change each label explains" : "the closest labels come first"}
+            {causes[0] ? "how well each label sets the changed series apart" : "the closest labels come first"}
           </p>
           {labels.slice(0, MOST_LABELS).map(({ name, share }) => (
             <button key={name} type="button" aria-pressed={name === chosen?.name} onClick={() => setSplit(name)}>
