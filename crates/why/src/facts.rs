@@ -17,7 +17,7 @@ pub use self::headline::Headline;
 use self::{known::Known, site::Site, surroundings::Surroundings};
 use crate::{
     Alert, Result, Rule, Subject, SubjectKind, parse,
-    reader::{HOUR, MINUTE, Reader},
+    reader::{HOUR, MINUTE, Reader, SECOND},
     subject::Origin,
 };
 
@@ -173,7 +173,7 @@ pub fn describe(server: Server<'_>, alert: &Alert) -> Result<Facts> {
         )
     })?;
 
-    let as_of = (now - at > MINUTE).then(|| at.floor(MINUTE));
+    let as_of = (now - at > SECOND).then(|| at.floor(MINUTE));
     let headline = Headline::new(&known, &condition, subject.as_ref(), alert, as_of);
     let narrowed = |Known { fact, .. }| {
         Ok(Fact {

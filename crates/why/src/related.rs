@@ -73,15 +73,21 @@ impl Comparison<'_> {
             None => (Reference::Yesterday, affected.read(reader, yesterday)?),
         };
 
+        let levels = now.levels(Some(&before));
+        let earlier = before.levels(Some(&now));
+        let usual_levels = elsewhere.levels(others.is_none().then_some(&now));
+
         let (mut moved, mut clues) = (Vec::new(), Vec::new());
-        for (metric, &Level { mean: value, .. }) in &now.levels {
-            let past = before.levels.get(metric);
+        for (metric, &Level { mean: value, .. }) in &levels {
+            let past = earlier.get(metric);
             let is_usual = |usual: &Level| (usual.lowest..=usual.highest).contains(&value);
             if self.is_asked(metric) || past.is_some_and(is_usual) {
                 continue;
             }
             let references = [
-                (elsewhere.levels.get(metric)).map(|usual| (reference, usual.mean)),
+                usual_levels
+                    .get(metric)
+                    .map(|usual| (reference, usual.mean)),
                 past.map(|usual| (Reference::Before, usual.mean)),
             ];
             let mut references = references.into_iter().flatten();

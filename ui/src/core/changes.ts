@@ -12,7 +12,7 @@ import { aligned } from "./step";
 export interface Change {
   /** Seconds since the epoch. */
   at: number;
-  /** True if it may have happened up to `STEP` earlier. */
+  /** True if it may have happened earlier, by up to `STEP`. */
   isRough?: boolean | undefined;
   /** A clause such as "checkout-api started a rollout". */
   text: string;
@@ -102,7 +102,7 @@ export function newSeries(sizes: Series): Change[] {
     .map(({ at, value, before }) => ({ at, isRough: true, text: `${sizes.metric["job"]} added ${short(value - before)} series`, more: `It had ${short(before)} before`, isNamed: true, isEffect: true, page: "cardinality" }));
 }
 
-/** Turns the results of `ROLLBACKS` into changes. The newest ones get a finer time. */
+/** Turns the results of `ROLLBACKS` into changes. The newest ones get a finer time, which is still that of a scrape after them. */
 async function rollbacksOf(all: Series[], time: number, signal: AbortSignal): Promise<Change[]> {
   const found = all.flatMap(({ metric, values = [] }) => values.map(([end]) => ({ metric, end })));
   const ends = [...new Set(found.map(({ end }) => end))].sort((a, b) => b - a).slice(0, MOST_REFINED);
@@ -111,7 +111,7 @@ async function rollbacksOf(all: Series[], time: number, signal: AbortSignal): Pr
   return found.map(({ metric, end }) => {
     const { owner_name: name, namespace } = metric;
     const at = refined.get(end)?.data.result.find((one) => labelsKey(one.metric) === labelsKey(metric))?.values?.[0]?.[0];
-    return { at: Math.min(at ?? end, time), isRough: at === undefined, text: `${name} returned to an earlier revision`, more: `in ${namespace}`, names: [name], namespace, isNamed: true };
+    return { at: Math.min(at ?? end, time), isRough: true, text: `${name} returned to an earlier revision`, more: `in ${namespace}`, names: [name], namespace, isNamed: true };
   });
 }
 

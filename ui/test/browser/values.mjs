@@ -51,18 +51,22 @@ const checks = {
 
   async "a rollback is a change with its time, and a start from zero is none"({ page, open, sees, cluster }) {
     const sets = { "api-old": (age) => (age > 900 ? 0 : 3), "api-new": (age) => (age > 900 ? 3 : 0), "idle-only": (age) => (age > 900 ? 0 : 3) };
-    const created = Date.now() / 1000 - 200_000;
+    const began = Date.now();
+    const created = began / 1000 - 200_000;
     for (const [replicaset, replicas] of Object.entries(sets)) {
       const send = (name, value, more) => push(cluster, "state", name, steady(2400, 0).map(([age]) => [age, value(age)]), { namespace: "shop", replicaset, ...more });
       await send("kube_replicaset_spec_replicas", replicas);
       await send("kube_replicaset_created", () => created);
       await send("kube_replicaset_owner", () => 1, { owner_kind: "Deployment", owner_name: replicaset.split("-")[0] });
     }
+    const ended = Date.now();
     await open("/");
     await sees("api returned to an earlier revision");
     const rollbacks = await textsOf(page.locator(".changes li", { hasText: "returned to" }));
     assert.equal(rollbacks.length, 1);
-    assert.doesNotMatch(rollbacks[0], /^by /);
+    // The first sample with replicas is 900 s older than its push, and the page looks every 10 s.
+    const times = await page.evaluate((ends) => ends.map((at) => new Date(at - 900_000).toTimeString().slice(0, 5)), [began, ended + 10_000]);
+    assert.ok(times.some((time) => rollbacks[0].startsWith(`by ${time}`)), `${rollbacks[0]} is not ${times}`);
   },
 
   async "a window that is too short is made longer"({ page, open, sees, click, cluster }) {

@@ -38,7 +38,8 @@ pub(super) struct Level {
 
 /// What some targets have shown in some time.
 pub(super) struct Readings {
-    pub(super) levels: Levels,
+    /// By metric and target.
+    levels: BTreeMap<String, BTreeMap<String, Level>>,
     pub(super) shares: Shares,
 }
 
@@ -102,25 +103,11 @@ impl Targets {
             keep_lasting(&mut sums, steps.iter().count());
         }
 
-        let of_targets = Vec::from_iter(
-            sums.iter()
-                .map(|((metric, _), sums)| (*metric, Level::over_time(sums))),
-        );
-        let mean = |all: &[(&str, Level)]| {
-            (
-                all[0].0.to_owned(),
-                Level::over_targets(all.iter().map(|one| one.1)),
-            )
-        };
-        let means = Levels::from_iter(of_targets.chunk_by(|a, b| a.0 == b.0).map(mean));
-        let level = |(metric, own): (&String, &Level)| {
-            let level = match count_of(metric) {
-                Some(count) => Level::steady(own.mean / means.get(&count)?.mean),
-                None => *own,
-            };
-            level.mean.is_finite().then(|| (metric.clone(), level))
-        };
-        let levels = means.iter().filter_map(level).collect();
+        let mut levels = BTreeMap::<String, BTreeMap<_, _>>::new();
+        for ((metric, target), values) in sums {
+            let of_metric = levels.entry(metric.to_owned()).or_default();
+            of_metric.insert(target.to_owned(), Level::over_time(&values));
+        }
         Ok(Readings { levels, shares })
     }
 
@@ -155,6 +142,34 @@ impl Targets {
         } else {
             format!("{selector}{offset}")
         }
+    }
+}
+
+impl Readings {
+    /// Returns the level of each metric, as a mean over its targets.
+    ///
+    /// A target that is down must not move the mean. So only those count that also have the metric at the `other_time`, unless all were replaced.
+    pub(super) fn levels(&self, other_time: Option<&Self>) -> Levels {
+        let mean = |(metric, own): (&String, &BTreeMap<String, Level>)| {
+            let others = other_time.and_then(|other| other.levels.get(metric));
+            let others =
+                others.filter(|others| own.keys().any(|target| others.contains_key(target)));
+            let is_counted =
+                |target: &String| others.is_none_or(|others| others.contains_key(target));
+            let counted = own.iter().filter(|(target, _)| is_counted(target));
+            let levels = Vec::from_iter(counted.map(|(_, level)| *level));
+            (metric.clone(), Level::over_targets(levels.into_iter()))
+        };
+        let means = Levels::from_iter(self.levels.iter().map(mean));
+
+        let level = |(metric, own): (&String, &Level)| {
+            let level = match count_of(metric) {
+                Some(count) => Level::steady(own.mean / means.get(&count)?.mean),
+                None => *own,
+            };
+            level.mean.is_finite().then(|| (metric.clone(), level))
+        };
+        means.iter().filter_map(level).collect()
     }
 }
 

@@ -164,6 +164,23 @@ fn a_metric_without_labels_is_named_and_a_constant_of_a_new_target_is_not() {
 }
 
 #[test]
+fn a_constant_does_not_move_when_some_of_its_targets_stop_reporting() {
+    let world = World::service(|world, pod, labels| {
+        world.step("bad", labels, 10, 90);
+        world.step("idle", labels, 8, 0);
+        match pod {
+            0 => world.step("max_fds", labels, 100, 100),
+            _ => world.step("max_fds", labels, 9000, "_"),
+        }
+    });
+    let related = world.answer(&question("sum(bad)")).related;
+    assert_eq!(
+        Vec::from_iter(related.iter().map(|one| &*one.metric)),
+        ["idle"]
+    );
+}
+
+#[test]
 fn a_state_is_as_old_as_its_last_interruption_of_one_scrape() {
     let (world, target) = (World::new(), "job='api',instance='b:80'");
     world.load_from(0, &format!("up{{{target}}} 1x69 0x10"));

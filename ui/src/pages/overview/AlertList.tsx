@@ -16,13 +16,15 @@ import { IncidentRow } from "./IncidentRow";
 import { incidentsOf, loadCauses, type Incident } from "./incidents";
 
 const FEW = 8;
+/** More rows are shown if they are urgent, up to this number. */
+const MOST_URGENT = 24;
 
 export function AlertList({ active, subjects }: { active: ActiveAlert[]; subjects: Loaded<Subjects> }) {
   const causes = useLoad(String(now.value), (signal) => loadCauses(now.peek(), signal));
   const [incidents, others] = incidentsOf(active, subjects.data, causes.failure ? [] : (causes.data ?? []));
   const folds = fold(others, subjects.data);
   // Incidents are cut apart from other rows, so that newer alerts do not push a cause off the page.
-  const rows = [...incidents.slice(0, FEW), ...folds.slice(0, FEW)];
+  const rows = [...incidents.slice(0, FEW), ...folds.filter(({ oldest }, i) => i < (oldest.level === "now" ? MOST_URGENT : FEW))];
   const rank = ({ alerts }: (typeof rows)[number]) => active.findIndex((one) => one === alerts[0]);
   const nHidden = active.length - rows.reduce((n, { alerts }) => n + alerts.length, 0);
   const foldRow = (row: Fold<ActiveAlert>) => <Row key={row.key} row={row} isWaiting={subjects.state === "loading"} />;

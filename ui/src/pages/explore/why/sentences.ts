@@ -41,6 +41,8 @@ export function sentencesOf({ verdict, reason, query, causes, before, after, rel
   // The job of these metrics is that of an exporter.
   const job = /\b(kube|kubelet|container|node)_/.test(query) ? undefined : first.common["job"];
   const subject = job && !names.includes("job") && causes.every(({ common }) => common["job"] === job) ? job : "The value";
-  const besides = related[0] ? ` ${moveOf(related[0])}` : "";
+  // New pods differ a little from the others in many constants.
+  const [moved] = related.filter(({ value, usual }) => !(value / usual > 0.5 && value / usual < 2));
+  const besides = moved ? ` ${moveOf(moved)}` : "";
   return [`${subject} differs by ${list(names)}.`, `${nameOf(first)} ${storyOf(first, unit)}.${besides}`];
 }
