@@ -51,7 +51,8 @@ impl Engine for Recorder {
                 samples: stored.samples.clone(),
                 histograms: stored.histograms.clone(),
                 starts: stored.starts.clone(),
-                omitted: Vec::new(), columns: None,
+                omitted: Vec::new(),
+                columns: None,
             })
         });
         *self.0.lock().expect("nothing panics here") = series.collect();
