@@ -1,5 +1,6 @@
 //! Finds what else is unusual on some targets: the metrics that differ from their own past if they have one, and also from other targets or from yesterday.
 mod levels;
+mod restarts;
 mod shares;
 
 use std::collections::BTreeSet;

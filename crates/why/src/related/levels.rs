@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use model::{BUCKET_LABEL, MatchOp, Matcher, QUANTILE_LABEL, Sample, TimeRange, Timestamp};
 use rules::replay::ReplayError;
 
-use super::shares::Shares;
+use super::{restarts::Runs, shares::Shares};
 use crate::{
     Result,
     reader::{Reader, steps},
@@ -67,6 +67,11 @@ impl Targets {
         // The comparison drops native histograms and NaN.
         let steps = steps(time, (8 * MAX_SERIES / n_series.max(1)).min(60));
         let series = reader.query(&format!("{all} > -Inf"), steps)?;
+        let mut runs = Runs::default();
+        for one in &series {
+            runs.add(one, is_counter(one.labels.metric_name()));
+        }
+
         let (mut sums, mut shares) = (Sums::new(), Shares::default());
         for one in &series {
             let metric = one.labels.metric_name();
@@ -78,13 +83,10 @@ impl Targets {
             {
                 continue;
             }
-            let samples: Vec<Sample> = if is_counter(metric) {
-                one.samples
-                    .windows(2)
-                    .map(|pair| rate(pair[0], pair[1]))
-                    .collect()
-            } else {
-                one.samples.clone()
+            let own = runs.samples(one, is_counter(metric));
+            let samples = match is_counter(metric) {
+                true => Vec::from_iter(own.windows(2).map(|pair| rate(pair[0], pair[1]))),
+                false => own.to_vec(),
             };
             // The labels of cAdvisor change with each start of a container.
             if is_counter(metric) && count_of(metric).is_none() && !metric.starts_with("container_")

@@ -181,6 +181,28 @@ fn a_constant_does_not_move_when_some_of_its_targets_stop_reporting() {
 }
 
 #[test]
+fn short_runs_of_a_container_are_neither_idle_nor_added_up() {
+    let (world, container) = (World::new(), format!("{POD},container='app'"));
+    world.step("bad", POD, 10, 90);
+    world.step("idle", POD, 8, 0);
+    let series = |metric: &str, run: i64| format!("{metric}{{{container},id='{run}'}}");
+    let (cpu, memory) = ("container_cpu_usage_seconds_total", "container_memory_rss");
+    let one_core = Vec::from_iter((0..69 * 60).step_by(15).map(|at| (at, at as f64)));
+    world.write_at(&series(cpu, 0), &one_core);
+    world.load_from(0, &format!("{} 500x69", series(memory, 0)));
+    // Each further run has a single sample, which queries repeat for five minutes.
+    for minute in 70..=80 {
+        world.load_from(minute, &format!("{} 6", series(cpu, minute)));
+        world.load_from(minute, &format!("{} 500", series(memory, minute)));
+    }
+    let related = world.answer(&question("sum(bad)")).related;
+    assert_eq!(
+        Vec::from_iter(related.iter().map(|one| &*one.metric)),
+        ["idle"]
+    );
+}
+
+#[test]
 fn a_state_is_as_old_as_its_last_interruption_of_one_scrape() {
     let (world, target) = (World::new(), "job='api',instance='b:80'");
     world.load_from(0, &format!("up{{{target}}} 1x69 0x10"));
