@@ -17,6 +17,9 @@ pub(crate) const WEEK: Millis = Millis::from_seconds(7 * 86_400);
 /// The time in which other exporters report the trouble of an alert that fires at once.
 const REPORTING: Millis = Millis::from_seconds(2 * 60);
 
+/// A condition mostly looks back this far, and so stays true for as long after a repair.
+const LOOKBACK: Millis = Millis::from_seconds(5 * 60);
+
 /// Selects one alert.
 #[derive(Clone, Debug)]
 pub struct AlertChoice {
@@ -43,6 +46,8 @@ pub struct Alert {
     pub n_firings: usize,
     /// The latest time of which its facts may speak: when it fired, or else its last evaluation.
     pub(crate) described_at: Timestamp,
+    /// The end of the time that the search explains, unless the trouble lasts. It leaves out the recovery, whose new pods would look like a cause.
+    troubled_until: Option<Timestamp>,
     pub(crate) rule: Rule,
     /// The side of each `or` in the rule that has raised the alert.
     source: String,
@@ -70,18 +75,43 @@ enum Likeness {
 impl Alert {
     /// Returns the value that the rule's expression has for this alert `at` a time, or `None` if the condition is false then.
     pub(crate) fn value(&self, reader: &mut Reader<'_>, at: Timestamp) -> Result<Option<f64>> {
+        Ok(self
+            .values(reader, Steps::Instant(at))?
+            .pop()
+            .map(|sample| sample.value))
+    }
+
+    /// Like [`Self::value`], at several `steps`.
+    fn values(&self, reader: &mut Reader<'_>, steps: Steps) -> Result<Vec<Sample>> {
         let mut expr = parse(&self.rule.expr)?;
         for matcher in matchers(&self.scope) {
             restrict(&mut expr, &matcher);
         }
-        let mut results = reader.instant(&expr.to_string(), at)?.into_iter();
-        let own = results.find(|(labels, _)| labels.without_metric_name() == self.scope);
-        Ok(own.map(|(_, value)| value))
+        let mut results = reader.query(&expr.to_string(), steps)?.into_iter();
+        let own = results.find(|series| series.labels.without_metric_name() == self.scope);
+        Ok(own.map(|series| series.samples).unwrap_or_default())
+    }
+
+    /// Returns a time before the repair, if the condition has become false. With `keep_firing_for`, the alert outlasts that.
+    fn before_repair(&self, reader: &mut Reader<'_>) -> Result<Option<Timestamp>> {
+        let last = self.end.unwrap_or(reader.history.now());
+        let until = last.min(self.start + HOUR + LOOKBACK);
+        let steps = every(MINUTE, self.described_at, until.max(self.described_at));
+        let values = reader.optional("the end of the condition is unknown", |reader| {
+            self.values(reader, steps)
+        })?;
+
+        let last_true = values.last().map(|sample| sample.at);
+        let last_true = last_true.filter(|at| self.end.is_some() || *at < steps.last());
+        Ok(last_true
+            .or(self.end)
+            .map(|at| (at - LOOKBACK).max(self.described_at)))
     }
 
     /// Returns the question about the `marked` time, or else about the first hour of the alert.
     pub fn question(&self, now: Timestamp, marked: Option<TimeRange>) -> Question {
         let last = self.end.unwrap_or(now);
+        let until = self.troubled_until.unwrap_or(now);
         let mut warnings = self.warnings.clone();
         if marked.is_none() && last > self.start + HOUR + HOUR {
             let hours = Millis::from_seconds((last - self.start).as_seconds() as i64 / 3600 * 3600);
@@ -93,7 +123,7 @@ impl Alert {
         Question {
             expr: self.source.clone(),
             scope: self.scope.clone(),
-            marked: marked.unwrap_or(TimeRange::between(self.start, last.min(self.start + HOUR))),
+            marked: marked.unwrap_or(TimeRange::between(self.start, until.min(self.start + HOUR))),
             baseline: None,
             warnings,
         }
@@ -169,17 +199,21 @@ impl AlertChoice {
             reader.warn(format!("the present expression of {name} does not return this alert for its time; if the rule was edited since, this answer is not about the alert"));
             (namesakes[0], (namesakes[0].expr.clone(), inherited(namesakes[0], labels)))
         });
-        Ok(Alert {
+        let mut alert = Alert {
             labels: labels.clone(),
             start: *start,
             end,
             n_firings,
             described_at,
+            troubled_until: None,
             rule: rule.clone(),
             source,
             scope,
-            warnings: reader.warnings,
-        })
+            warnings: Vec::new(),
+        };
+        alert.troubled_until = alert.before_repair(&mut reader)?;
+        alert.warnings = reader.warnings;
+        Ok(alert)
     }
 
     /// Returns the course of the alert with `labels` that became active at `start`.

@@ -304,11 +304,12 @@ pub(super) const TABLE: &[Row] = &[
         r#"topk(1, max by (resourcequota, resource) (kube_resourcequota{$namespace,type="used"} / ignoring (type) (kube_resourcequota{$namespace,type="hard"} > 0))) > 0.5 <= 0.9
            and on () kube_deployment_status_condition{$workload,condition="ReplicaFailure",status="true"} == 1"#,
         "The deployment is unable to create pods, and the namespace uses {{humanizePercentage $value}} of the {{$labels.resource}} in its quota {{$labels.resourcequota}}."),
+    // After a scale-out, a longer range would count the old load of the old pods and also that of the new ones.
     row(Cause, &[Workload],
-        r#"sum(max by (pod, container) (deriv(container_cpu_usage_seconds_total{$owned,container!=""}[2m]) and container_cpu_usage_seconds_total{$owned})
+        r#"sum(max by (pod, container) (irate(container_cpu_usage_seconds_total{$owned,container!=""}[2m]) and container_cpu_usage_seconds_total{$owned})
              unless on (pod, container) kube_pod_container_status_running{$owned} == 0)
            / (sum(max by (pod, container) (deriv(container_cpu_usage_seconds_total{$earlier,container!=""}[5m] @ $begin))) > 0) > 1.5"#,
-        r#"The workload uses {{printf "%.1f" $value}} times as much CPU as an hour before the alert."#).on(&["autoscaler"]),
+        r#"The workload uses about {{printf "%.1f" $value}} times as much CPU as an hour before the alert."#).on(&["autoscaler"]),
     row(Change, &[Workload],
         r#"max by (resourcequota, resource) (kube_resourcequota{$namespace,type="hard"} < kube_resourcequota{$namespace,type="hard"} @ $begin)"#,
         "The limit for {{$labels.resource}} in the quota {{$labels.resourcequota}} was lowered to {{humanize $value}} {{$labels.at}}."),

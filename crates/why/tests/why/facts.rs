@@ -435,7 +435,7 @@ fn only_an_active_alert_gets_the_present_error_of_its_target() {
     };
     assert_eq!(
         [12, 80].map(course),
-        [(Some(minute(19)), 2, minute(19)), (None, 2, minute(80))]
+        [(Some(minute(19)), 2, minute(15)), (None, 2, minute(80))]
     );
 }
 

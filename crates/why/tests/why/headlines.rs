@@ -243,7 +243,7 @@ fn a_workload_uses_the_cpu_time_of_all_its_pods_and_of_no_ended_container() {
     );
     world.step("errors", POD, 0, 1);
     let known = facts(world, "errors > 0", POD).known;
-    let text = "The workload uses 3.0 times as much CPU as an hour before the alert.";
+    let text = "The workload uses about 3.0 times as much CPU as an hour before the alert.";
     assert!(known.iter().any(|fact| fact.text == text), "{known:?}");
 }
 

@@ -3,7 +3,7 @@ use model::Labels;
 
 use crate::{
     facts::{MISMATCH, cluster, describe, facts, fire, short},
-    world::World,
+    world::{World, minute},
 };
 
 const SEARCH: &str = "namespace='shop',deployment='search'";
@@ -38,6 +38,27 @@ fn the_cause_stays_after_the_recovery() {
         short(&describe(&world, "A", 80).headline.to_string()),
         "As of 00:52: The node n1 has not been ready since 00:50."
     );
+}
+
+#[test]
+fn the_search_leaves_out_the_recovery_also_while_the_alert_keeps_firing() {
+    let marked_until = |values: &str, end: i64| {
+        let mut world = World::new();
+        world.load_from(0, &format!("queue{{name='q'}} 10x39 {values}"));
+        fire_until(&mut world, "queue > 100", "name='q'", (40, end));
+        let choice = why::AlertChoice {
+            name: "A".to_owned(),
+            labels: Labels::empty(),
+            id: None,
+            at: minute(80),
+        };
+        let alert = choice.find(&world, &world.rules).unwrap();
+        alert.question(minute(80), None).marked.end()
+    };
+    assert_eq!(marked_until("400x20 10x20", 70), minute(55));
+    assert_eq!(marked_until("400x20 10x20", 90), minute(55));
+    assert_eq!(marked_until("400x3 10x37", 70), minute(42));
+    assert_eq!(marked_until("400x41", 90), minute(80));
 }
 
 #[test]

@@ -31,7 +31,7 @@ export function RelatedCards({ findings: { related, causes }, range }: { finding
             {reference === "yesterday" ? "yesterday" : "other targets"}
           </span>
         )}
-        <span class="quiet">The figures are means of the samples during the change, compared with the grey line or else with a time before the change.</span>
+        <span class="quiet">In each figure, every target counts alike, with the mean of its samples during the change. It is compared with the grey line, or else with a time before the change.</span>
       </p>
       <div class="cards">
         {related.map((one) => (
