@@ -1,5 +1,6 @@
 // What else is unusual on the targets of the first cause. A new target has no past, so its metrics differ without having changed.
 import type { JSX } from "preact";
+import { when } from "../../../core/clock";
 import { useLoad } from "../../../core/load";
 import { overTime, valuesOf } from "../../../core/promql";
 import { Queue } from "../../../core/queue";
@@ -7,14 +8,15 @@ import type { Range } from "../../../core/range";
 import { aligned, niceStep } from "../../../core/step";
 import { unitOf } from "../../../core/units";
 import type { Findings, Related } from "../../../core/why";
-import { Card } from "../Card";
+import { Card, changeOf } from "../Card";
 import { titleOf } from "../title";
+import { figuresOf } from "./figures";
 import { queryLink } from "./links";
 import { nameOf } from "./sentences";
 
 const queue = new Queue(4);
 
-export function RelatedCards({ findings: { related, causes }, range }: { findings: Findings; range: Range }): JSX.Element | null {
+export function RelatedCards({ findings: { related, causes, marked }, range }: { findings: Findings; range: Range }): JSX.Element | null {
   if (related.length === 0) return null;
   const reference = related.find(({ usualQuery }) => usualQuery)?.reference;
   return (
@@ -31,19 +33,22 @@ export function RelatedCards({ findings: { related, causes }, range }: { finding
             {reference === "yesterday" ? "yesterday" : "other targets"}
           </span>
         )}
-        <span class="quiet">In each figure, every target counts alike, with the mean of its samples during the change. It is compared with the grey line, or else with a time before the change.</span>
+        <span class="quiet">
+          Each figure is the mean of its line from {when(marked.start)} to {when(marked.end)}. It is compared with the grey line, or else with the line before that time.
+        </span>
       </p>
       <div class="cards">
         {related.map((one) => (
-          <RelatedCard key={one.query} related={one} range={range} />
+          <RelatedCard key={one.query} related={one} range={range} marked={marked} />
         ))}
       </div>
     </>
   );
 }
 
-function RelatedCard(props: { related: Related; range: Range }): JSX.Element {
-  const { metric, value, query, usual, usualQuery } = props.related;
+/** The search has chosen the metric by an estimate. The card takes its figures from its own lines, and is left out if these do not differ. */
+function RelatedCard(props: { related: Related; range: Range; marked: Range }): JSX.Element | null {
+  const { metric, query, usualQuery } = props.related;
   const step = niceStep(props.range, 90);
   const range = aligned(props.range, step);
   const queries = usualQuery ? [query, usualQuery] : [query];
@@ -51,7 +56,10 @@ function RelatedCard(props: { related: Related; range: Range }): JSX.Element {
     const load = async (text: string) => valuesOf((await overTime(text, range, step, signal)).data.result[0] ?? { metric: {} }, range, step);
     return Promise.all(queries.map((text) => queue.run(() => load(text))));
   });
+  const figures = figuresOf(values, before, range.start, step, props.marked);
+  if (changeOf(figures) === "same") return null;
+
   const isMean = query.includes(`${metric}_count`);
-  const drawn = { name: metric, title: titleOf(metric) + (isMean ? ", mean" : ""), help: "", unit: unitOf(isMean ? metric : query), lines: [{ name: "", values }], before, last: value, ratio: value / usual, isGone: false };
+  const drawn = { name: metric, title: titleOf(metric) + (isMean ? ", mean" : ""), help: "", unit: unitOf(isMean ? metric : query), lines: [{ name: "", values }], before, ...figures };
   return <Card metric={drawn} href={queryLink(range, ...queries)} split="" names={[]} />;
 }

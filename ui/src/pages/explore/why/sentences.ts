@@ -1,5 +1,5 @@
 // An explanation in words. They say "explains" and never "caused": the search knows only what changed together.
-import { capital, list, percent, quantity, whole, type Unit } from "../../../core/format";
+import { capital, list, percent, quantity, type Unit } from "../../../core/format";
 import type { Cause, Findings, Related } from "../../../core/why";
 import { titleOf } from "../title";
 
@@ -23,10 +23,9 @@ export function storyOf({ kind, before, after }: Cause, unit: Unit): string {
   }
 }
 
+/** Names no factor, since that of the search is an estimate, and the card has its own. */
 function moveOf({ metric, value, usual, reference }: Related): string {
-  const ratio = value / usual;
-  const comparison = ratio >= 2 && ratio < Infinity ? `${whole(ratio)} times as high as` : `${value > usual ? "higher" : "lower"} than`;
-  return `Its metric “${titleOf(metric)}” is ${comparison} ${reference === "otherTargets" ? "elsewhere" : reference}.`;
+  return `Its metric “${titleOf(metric)}” is ${value > usual ? "higher" : "lower"} than ${reference === "otherTargets" ? "elsewhere" : reference}.`;
 }
 
 /** Returns the answer of the page, and the sentence after it. */
