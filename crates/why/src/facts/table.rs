@@ -236,7 +236,8 @@ pub(super) const TABLE: &[Row] = &[
         "The pod {{$labels.pod}} requests more {{$labels.resource}} ({{humanize $value}}) than any node has left."),
     row(Cause, PODS,
         r#"max by (namespace, pod, container) (container_memory_working_set_bytes{$pods}) / on (namespace, pod, container)
-           (max by (namespace, pod, container) (kube_pod_container_resource_limits{$pods,resource="memory"}) > 0) >= 0.9"#,
+           (max by (namespace, pod, container) (kube_pod_container_resource_limits{$pods,resource="memory"}) > 0) >= 0.9
+           unless on (namespace, pod, container) kube_pod_container_status_running{$pods} == 0"#,
         "The container {{$labels.container}} of {{$labels.pod}} uses {{humanizePercentage $value}} of its memory limit.").on(MEMORY),
     row(Cause, &[Pod, Workload, Job],
         r#"sum by (namespace, pod, container) (rate(container_cpu_cfs_throttled_periods_total{$pods,container!=""}[5m]))
@@ -278,7 +279,8 @@ pub(super) const TABLE: &[Row] = &[
         "The pod {{$labels.pod}} has been running without being ready {{$labels.since}}."),
     row(Detail, &[Pod],
         r#"max by (namespace, pod, container) (container_memory_working_set_bytes{$pods}) / on (namespace, pod, container)
-           (max by (namespace, pod, container) (kube_pod_container_resource_limits{$pods,resource="memory"}) > 0) < 0.9"#,
+           (max by (namespace, pod, container) (kube_pod_container_resource_limits{$pods,resource="memory"}) > 0) < 0.9
+           unless on (namespace, pod, container) kube_pod_container_status_running{$pods} == 0"#,
         "The container {{$labels.container}} uses {{humanizePercentage $value}} of its memory limit."),
     row(Detail, &[Pod],
         r#"max by (namespace, pod, container) (deriv(container_cpu_usage_seconds_total{$pods}[2m]) >= 0 and container_cpu_usage_seconds_total{$pods}) / on (namespace, pod, container)

@@ -295,3 +295,19 @@ fn a_running_container_is_not_waiting_because_its_reason_lacks_an_end() {
         "{known:?}"
     );
 }
+
+#[test]
+fn a_container_that_has_ended_uses_no_memory() {
+    let uses_memory = |n_bytes: i32, is_running: i32| {
+        let (world, own) = (cluster(), format!("{POD},container='app'"));
+        let limit = format!("{own},resource='memory'");
+        world.step("kube_pod_container_resource_limits", &limit, 100, 100);
+        world.step("container_memory_working_set_bytes", &own, 10, n_bytes);
+        world.step("kube_pod_container_status_running", &own, 1, is_running);
+        world.step("errors", POD, 0, 1);
+        let known = facts(world, "errors > 0", POD).known;
+        known.iter().any(|fact| fact.text.contains("memory limit"))
+    };
+    assert!(uses_memory(99, 1) && uses_memory(50, 1));
+    assert!(!uses_memory(99, 0) && !uses_memory(50, 0));
+}

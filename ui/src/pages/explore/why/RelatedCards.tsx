@@ -25,7 +25,7 @@ export function RelatedCards({ findings: { related, causes, marked }, range }: {
         <b>What else differs there</b>
         <span>
           <i class="swatch" style={{ background: "var(--s1)" }} />
-          {causes[0] ? `all series of the targets that have ${nameOf(causes[0])}` : "the targets that changed most"}
+          {causes[0] ? `all series of up to six targets that have ${nameOf(causes[0])}` : "up to six targets that changed most"}
         </span>
         {reference && (
           <span>
