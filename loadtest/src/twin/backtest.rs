@@ -14,17 +14,20 @@ use super::{
 pub(super) const NAME: &str = "Steady";
 /// The evaluation interval in milliseconds.
 const INTERVAL: i64 = (super::INTERVAL * 1e3) as i64;
-/// The milliseconds for which one evaluation can change the firings of the group: the longest range, `for` and `keep_firing_for`.
-const MEMORY: i64 = (3 + 3 + 1) * INTERVAL;
+/// The milliseconds for which one evaluation can change the firings of the alerts on scraped series: their `for` or `keep_firing_for`, and one interval.
+const MEMORY: i64 = (3 + 1) * INTERVAL;
 
 /// The start and the end in milliseconds, and the labels.
 type Firing = (i64, i64, String);
 
-pub(super) fn group() -> Value {
+/// Returns the group, whose recording rule has results from the millisecond `since` on.
+pub(super) fn group(since: i64) -> Value {
+    let sum =
+        format!("sum(load{{lane!=''}}) + time() % 18 and vector(time()) > {since} / 1000 - 1");
     // Without `lane`, the series are not compared with those of Prometheus.
     let alert = |expr: &str, hold: u32, kept: u32, note: &str| json!({"alert": NAME, "expr": expr, "for": intervals(hold), "keep_firing_for": intervals(kept), "labels": {"lane": "", "note": note}});
     json!({"name": NAME, "interval": format!("{INTERVAL}ms"), "rules": [
-        {"record": "steady:sum", "expr": "sum(load{lane!=''}) + time() % 18"},
+        {"record": "steady:sum", "expr": sum},
         alert("load{lane!=''} > 0", 2, 0, "{{ $labels.lane }} has {{ $value }}"),
         alert("up{lane!=''} == 0", 0, 3, "{{ $labels.lane }} is down"),
         alert("steady:sum > avg_over_time(steady:sum[6s])", 3, 1, "it rises"),
@@ -60,6 +63,8 @@ pub(super) async fn compare(
         first_evaluation.is_number(),
         "the ruler has not recorded steady:sum"
     );
+    // An alert with both `for` and `keep_firing_for` can remember an earlier beginning for ever, so it gets the ruler's history.
+    let replayed_group = group(millis(first_evaluation));
     let comparable = first.max(millis(first_evaluation) + MEMORY);
     let firing = |labels: &Value, from: i64, to: i64| -> Firing {
         (
@@ -85,8 +90,9 @@ pub(super) async fn compare(
                 .map(|run| firing(&series["metric"], run[0], run[run.len() - 1] + INTERVAL)),
         );
     }
-    for one in items(&ask("rules/backtest", "rules%5B%5D", group().to_string()).await?["rules"])
-        .flat_map(|rule| items(&rule["firings"]))
+    for one in
+        items(&ask("rules/backtest", "rules%5B%5D", replayed_group.to_string()).await?["rules"])
+            .flat_map(|rule| items(&rule["firings"]))
     {
         replayed.insert(firing(
             &one["labels"],

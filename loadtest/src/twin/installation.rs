@@ -242,7 +242,7 @@ impl Installation {
         let groups = [group(0), group(1)].into_iter();
         let groups: Vec<_> = groups
             .chain(self.has_extra_group.then_some(extra))
-            .chain((!is_prometheus).then(super::backtest::group))
+            .chain((!is_prometheus).then(|| super::backtest::group(0)))
             .collect();
         json!({"groups": groups}).to_string()
     }
