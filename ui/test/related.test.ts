@@ -1,16 +1,14 @@
-// The figures of related metrics are those of their lines.
-import { deepEqual } from "node:assert/strict";
+// A related metric is shown only if its lines differ.
+import { equal } from "node:assert/strict";
 import test from "node:test";
-import { figuresOf } from "../src/pages/explore/why/figures";
+import { areAlike } from "../src/pages/explore/why/alike";
 
-test("a card has the mean of its line in the marked time, beside the usual line or its own past", () => {
-  const figures = (values: (number | null)[], usual?: (number | null)[]) => {
-    const { last, ratio } = figuresOf(values, usual, 100, 10, { start: 120, end: 140 });
-    return [last, ratio];
-  };
-  deepEqual(figures([1, 3, 4, null, 8, 99]), [6, 3]);
-  deepEqual(figures([1, 3, 4, null, 8, 99], [0, 0, 12, 12, 12, 0]), [6, 0.5]);
-  deepEqual(figures([0, 0, 0, 0, 0]), [0, 1]);
-  deepEqual(figures([null, null, 5]), [5, undefined]);
-  deepEqual(figures([1, 1]), [undefined, undefined]);
+test("a line is compared in the marked time, with the usual line or its own past", () => {
+  const alike = (values: (number | null)[], usual?: (number | null)[]) => areAlike(values, usual, 100, 10, { start: 120, end: 140 });
+  equal(alike([1, 3, 4, null, 8, 99]), false);
+  equal(alike([5, 7, 4, null, 8, 99]), true);
+  equal(alike([5, 7, 4, null, 8, 99], [0, 0, 12, 12, 12, 0]), false);
+  equal(alike([1, 3, 4, null, 8, 99], [0, 0, 6, 6, 6, 0]), true);
+  equal(alike([0, 0, 0, 0, 0]), true);
+  equal(alike([null, null, 5]), false);
 });

@@ -6,22 +6,29 @@ import type { Drawn } from "./metrics";
 
 const [WIDTH, HEIGHT] = [300, 72];
 
-export function Card({ metric, href, split, names }: { metric: Omit<Drawn, "expression" | "selector">; href: string; split: string; names: string[] }) {
-  const { lines, before, unit, last } = metric;
+type Lines = Pick<Drawn, "name" | "title" | "help" | "unit" | "lines" | "before">;
+
+/** What stands beside the names of a metric. */
+interface Figures {
+  value: string;
+  change: string;
+}
+
+export function Card({ metric, figures, href, split, names }: { metric: Lines; figures?: Figures; href: string; split: string; names: string[] }) {
+  const { lines, before, unit } = metric;
   const all = [...lines.flatMap(({ values }) => values), ...(before ?? [])].filter(isFiniteValue);
   const high = ceiling(Math.max(...all, 0) || 1, unit.startsWith("B"));
   const low = Math.min(...all, 0);
   const y = (value: number) => HEIGHT - 2 - ((value - low) / (high - low)) * (HEIGHT - 3);
-  const change = changeOf(metric);
   return (
     <a class="card" href={href} title={metric.help || undefined}>
       <h2>
         <span class="cut">{metric.title}</span>
-        <b>{last === undefined ? "–" : quantity(last, unit)}</b>
+        {figures && <b>{figures.value}</b>}
       </h2>
       <p>
         <code class="cut">{metric.name}</code>
-        <span class={change === "same" ? "" : "second"}>{change}</span>
+        {figures && <span class={figures.change === "same" ? "" : "second"}>{figures.change}</span>}
       </p>
       <small>{quantity(high, unit)}</small>
       <svg viewBox={`0 0 ${WIDTH} ${HEIGHT}`} preserveAspectRatio="none" height={HEIGHT} aria-hidden="true">
@@ -40,6 +47,10 @@ function ceiling(value: number, isBinary: boolean): number {
   if (isBinary) return 2 ** Math.ceil(Math.log2(value));
   const power = 10 ** Math.floor(Math.log10(value));
   return power * ([1.5, 2, 3, 4, 6, 8].find((factor) => factor * power >= value) ?? 10);
+}
+
+export function figuresOf(metric: Drawn): Figures {
+  return { value: metric.last === undefined ? "–" : quantity(metric.last, metric.unit), change: changeOf(metric) };
 }
 
 export function changeOf({ ratio, isGone, last }: Pick<Drawn, "ratio" | "isGone" | "last">): string {

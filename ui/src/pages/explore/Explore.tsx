@@ -9,7 +9,7 @@ import { matches } from "../../core/search";
 import { Answer, Filter, Note, Segments } from "../../parts/basics";
 import { Freshness, GoodAnswer, Unloaded } from "../../parts/freshness";
 import { AlertPage } from "./alert/AlertPage";
-import { Card, changeOf } from "./Card";
+import { Card, changeOf, figuresOf } from "./Card";
 import { difference, drawAll, metricsOf, type Charts } from "./metrics";
 import { Why } from "./why/Why";
 import { loadSplits, loadWorkloads, SELECTING, selectorOf, type Workload } from "./workloads";
@@ -148,7 +148,7 @@ function Metrics({ labels }: { labels: Labels }) {
       </p>
       <div class="cards">
         {shown.map((metric) => (
-          <Card key={metric.name + metric.title} metric={metric} href={link("query", { "g0.expr": metric.expression(split) })} split={split} names={names} />
+          <Card key={metric.name + metric.title} metric={metric} figures={figuresOf(metric)} href={link("query", { "g0.expr": metric.expression(split) })} split={split} names={names} />
         ))}
       </div>
       {found.length > FEW && !isAll && (

@@ -1,6 +1,5 @@
 // What else is unusual on the targets of the first cause. A new target has no past, so its metrics differ without having changed.
 import type { JSX } from "preact";
-import { when } from "../../../core/clock";
 import { useLoad } from "../../../core/load";
 import { overTime, valuesOf } from "../../../core/promql";
 import { Queue } from "../../../core/queue";
@@ -8,9 +7,9 @@ import type { Range } from "../../../core/range";
 import { aligned, niceStep } from "../../../core/step";
 import { unitOf } from "../../../core/units";
 import type { Findings, Related } from "../../../core/why";
-import { Card, changeOf } from "../Card";
+import { Card } from "../Card";
 import { titleOf } from "../title";
-import { figuresOf } from "./figures";
+import { areAlike } from "./alike";
 import { queryLink } from "./links";
 import { nameOf } from "./sentences";
 
@@ -33,9 +32,6 @@ export function RelatedCards({ findings: { related, causes, marked }, range }: {
             {reference === "yesterday" ? "yesterday" : "other targets"}
           </span>
         )}
-        <span class="quiet">
-          Each figure is the mean of its line from {when(marked.start)} to {when(marked.end)}. It is compared with the grey line, or else with the line before that time.
-        </span>
       </p>
       <div class="cards">
         {related.map((one) => (
@@ -46,7 +42,10 @@ export function RelatedCards({ findings: { related, causes, marked }, range }: {
   );
 }
 
-/** The search has chosen the metric by an estimate. The card takes its figures from its own lines, and is left out if these do not differ. */
+/**
+ * The search has chosen the metric by an estimate, and the card is left out if its lines do not differ.
+ * It has no figure: on pods that come and go, `rate` is too low and last samples linger, so a mean of the line would mislead.
+ */
 function RelatedCard(props: { related: Related; range: Range; marked: Range }): JSX.Element | null {
   const { metric, query, usualQuery } = props.related;
   const step = niceStep(props.range, 90);
@@ -56,10 +55,9 @@ function RelatedCard(props: { related: Related; range: Range; marked: Range }): 
     const load = async (text: string) => valuesOf((await overTime(text, range, step, signal)).data.result[0] ?? { metric: {} }, range, step);
     return Promise.all(queries.map((text) => queue.run(() => load(text))));
   });
-  const figures = figuresOf(values, before, range.start, step, props.marked);
-  if (changeOf(figures) === "same") return null;
+  if (areAlike(values, before, range.start, step, props.marked)) return null;
 
   const isMean = query.includes(`${metric}_count`);
-  const drawn = { name: metric, title: titleOf(metric) + (isMean ? ", mean" : ""), help: "", unit: unitOf(isMean ? metric : query), lines: [{ name: "", values }], before, ...figures };
+  const drawn = { name: metric, title: titleOf(metric) + (isMean ? ", mean" : ""), help: "", unit: unitOf(isMean ? metric : query), lines: [{ name: "", values }], before };
   return <Card metric={drawn} href={queryLink(range, ...queries)} split="" names={[]} />;
 }

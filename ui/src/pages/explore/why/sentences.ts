@@ -23,7 +23,7 @@ export function storyOf({ kind, before, after }: Cause, unit: Unit): string {
   }
 }
 
-/** Names no factor, since that of the search is an estimate, and the card has its own. */
+/** Names no factor, since that of the search is an estimate. */
 function moveOf({ metric, value, usual, reference }: Related): string {
   return `Its metric “${titleOf(metric)}” is ${value > usual ? "higher" : "lower"} than ${reference === "otherTargets" ? "elsewhere" : reference}.`;
 }
