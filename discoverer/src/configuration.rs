@@ -30,7 +30,7 @@ const RETRY: Duration = Duration::from_secs(5);
 /// Why configuration files cannot be used.
 #[derive(Debug, thiserror::Error)]
 pub enum ConfigurationError {
-    /// The files are invalid. The message is that of Prometheus.
+    /// The files are invalid. The message is that of Prometheus, without the values that may be secrets.
     #[error(transparent)]
     Load(#[from] LoadError),
     /// The files use discovery mechanisms of Prometheus that are not supported.
@@ -110,7 +110,7 @@ impl ConfigSource {
             }
             Ok(loaded)
         };
-        self.offload.run(load).await
+        self.offload.run(load).await.map_err(public_error::redacted)
     }
 
     /// Returns an error if `loaded` must not be committed.

@@ -1,4 +1,4 @@
-//! The reason of a failed reload as the API shows it. The log has the whole message.
+//! Why the files were rejected, as logs and the API show it.
 //!
 //! A file that does not parse cannot tell which of its values are secrets, so the reason quotes none of them.
 use config::{Error, LoadError};
@@ -16,14 +16,43 @@ const HARMLESS: [&str; 4] = [
 /// The reason travels with each heartbeat of a querier.
 const MAX_BYTES: usize = 2000;
 
+/// Hides the values that `error` quotes.
+pub(super) fn redacted(mut error: ConfigurationError) -> ConfigurationError {
+    match &mut error {
+        ConfigurationError::Load(
+            LoadError::Main { cause, .. } | LoadError::ScrapeFile { cause, .. },
+        ) => match cause {
+            Error::Syntax { line, message } | Error::Invalid { line, message } => {
+                // The line stands in for the value, and only this variant prints it.
+                let (line, hidden) = (*line, without_values(message));
+                if hidden != *message {
+                    *cause = Error::Syntax {
+                        line,
+                        message: hidden,
+                    };
+                }
+            }
+            Error::Fields(all) => {
+                for one in all {
+                    one.message = without_values(&one.message);
+                }
+            }
+        },
+        ConfigurationError::Teams { cause, .. } => *cause = without_values(cause),
+        // The API shows rules and the names of jobs anyway.
+        ConfigurationError::Load(LoadError::Read { .. } | LoadError::Rules { .. })
+        | ConfigurationError::Unsupported { .. } => {}
+    }
+    error
+}
+
+/// Returns `error` in the short form of the API.
 pub(super) fn text(error: &ConfigurationError) -> String {
     let mut text = match error {
         ConfigurationError::Load(
             LoadError::Main { path, cause } | LoadError::ScrapeFile { path, cause },
         ) => {
-            let located = |line: usize, message: &str| {
-                format!("{path}: line {line}: {}", without_values(message))
-            };
+            let located = |line: usize, message: &str| format!("{path}: line {line}: {message}");
             match cause {
                 Error::Syntax { line, message } | Error::Invalid { line, message } => {
                     located(*line, message)
@@ -33,8 +62,7 @@ pub(super) fn text(error: &ConfigurationError) -> String {
                 }
             }
         }
-        ConfigurationError::Teams { path, cause } => format!("{path}: {}", without_values(cause)),
-        // The API shows rules and the names of jobs anyway.
+        ConfigurationError::Teams { path, cause } => format!("{path}: {cause}"),
         ConfigurationError::Load(LoadError::Read { .. } | LoadError::Rules { .. })
         | ConfigurationError::Unsupported { .. } => error.to_string(),
     };
@@ -72,8 +100,9 @@ mod tests {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join("p.yml");
         std::fs::write(&path, file).unwrap();
-        let error = config::Bundle::load(&path).unwrap_err();
-        text(&error.into()).replace(path.to_str().unwrap(), "p.yml")
+        let error = redacted(config::Bundle::load(&path).unwrap_err().into());
+        assert!(!error.to_string().contains("s3cr3t"), "{error}");
+        text(&error).replace(path.to_str().unwrap(), "p.yml")
     }
 
     #[test]
