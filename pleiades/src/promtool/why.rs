@@ -168,7 +168,7 @@ fn cause(cause: &Cause) -> [String; 2] {
     );
     let what = match cause.kind {
         CauseKind::Changed => format!("it went from {before} to {after}"),
-        CauseKind::Appeared => format!("it is new, and its value is {after}"),
+        CauseKind::Appeared => format!("it has appeared, and its value is {after}"),
         CauseKind::Vanished => format!("it had {before}, and is gone"),
         CauseKind::Mix => format!("its share of the traffic went from {before} to {after}"),
     };

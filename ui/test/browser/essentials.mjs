@@ -9,7 +9,7 @@ export const essentials = {
     await sees("The shop and its data are made up.");
     await sees("after checkout-api started a rollout");
     await lookInto("HighErrorRate");
-    await sees("checkout-api differs by version. 2.41.0 is new");
+    await sees("checkout-api differs by version. 2.41.0 has appeared");
     await page.goBack();
     await page.locator(".alert", { hasText: "HighErrorRate" }).getByRole("link", { name: "checkout-api" }).click();
     await sees("metrics of checkout-api differ from yesterday");

@@ -275,7 +275,8 @@ pub(super) const TABLE: &[Row] = &[
            unless on (namespace, pod, container) {__name__=~"kube_pod_(init_)?container_status_running",$pods} == 1"#,
         "The container {{$labels.container}} of {{$labels.pod}} is waiting with {{$labels.reason}}."),
     row(Symptom, PODS,
-        r#"max by (namespace, pod) (kube_pod_status_ready{$pods,condition="true"}) == 0 and on (namespace, pod) min by (namespace, pod) (kube_pod_container_status_running{$pods}) == 1"#,
+        r#"max by (namespace, pod) (kube_pod_status_ready{$pods,condition="true"}) == 0 and on (namespace, pod) min by (namespace, pod) (kube_pod_container_status_running{$pods}) == 1
+           unless on (namespace, pod) (kube_pod_info{$pods} and on (node) kube_node_status_condition{condition="Ready",status="true"} == 0)"#,
         "The pod {{$labels.pod}} has been running without being ready {{$labels.since}}."),
     row(Detail, &[Pod],
         r#"max by (namespace, pod, container) (container_memory_working_set_bytes{$pods}) / on (namespace, pod, container)
@@ -306,7 +307,7 @@ pub(super) const TABLE: &[Row] = &[
         r#"topk(1, max by (resourcequota, resource) (kube_resourcequota{$namespace,type="used"} / ignoring (type) (kube_resourcequota{$namespace,type="hard"} > 0))) > 0.5 <= 0.9
            and on () kube_deployment_status_condition{$workload,condition="ReplicaFailure",status="true"} == 1"#,
         "The deployment is unable to create pods, and the namespace uses {{humanizePercentage $value}} of the {{$labels.resource}} in its quota {{$labels.resourcequota}}."),
-    // After a scale-out, a longer range would count the old load of the old pods and also that of the new ones.
+    // A scale-out moves load from old pods to new ones. A rate over minutes would count it on both, so `irate` takes the present load.
     row(Cause, &[Workload],
         r#"sum(max by (pod, container) (irate(container_cpu_usage_seconds_total{$owned,container!=""}[2m]) and container_cpu_usage_seconds_total{$owned})
              unless on (pod, container) kube_pod_container_status_running{$owned} == 0)

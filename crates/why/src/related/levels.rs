@@ -101,9 +101,19 @@ impl Targets {
             }
         }
 
-        if self.is_reference {
-            keep_lasting(&mut sums, steps.iter().count());
-        }
+        let ends = ends_of_pods(&sums);
+        sums.retain(|(metric, target), values| {
+            let end = ends.get(target).copied().unwrap_or(Timestamp::MAX);
+            // A target that was there for less than half of the time says little about what is usual.
+            let n_alive = values.range(..=end).count();
+            let is_brief = self.is_reference && 2 * n_alive < steps.iter().count();
+            if metric.starts_with("container_")
+                || (is_counter(metric) && !metric.starts_with("kube_"))
+            {
+                values.retain(|at, _| *at <= end);
+            }
+            !is_brief && !values.is_empty()
+        });
 
         let mut levels = BTreeMap::<String, BTreeMap<_, _>>::new();
         for ((metric, target), values) in sums {
@@ -204,22 +214,19 @@ impl Level {
     }
 }
 
-/// Removes the targets that were there for less than half of `n_steps`, which say little about what is usual.
+/// Returns the last step at which a counter of cAdvisor has risen, for each target that has such counters.
 ///
-/// cAdvisor marks no ends, so the last values of a deleted pod linger. Such a pod is known by all its counters standing still.
-fn keep_lasting(sums: &mut Sums<'_>, n_steps: usize) {
-    let mut n_alive = BTreeMap::<&str, usize>::new();
-    for ((metric, target), rates) in sums.iter().filter(|((metric, _), _)| is_counter(metric)) {
-        if metric.starts_with("container_") {
-            let n_until_last_rise = rates.values().rposition(|rate| *rate > 0.0);
-            let n = n_alive.entry(target).or_default();
-            *n = n_until_last_rise.map_or(0, |i| i + 1).max(*n);
+/// The last samples of a deleted pod linger, so that it would seem to be idle and to keep its memory.
+fn ends_of_pods<'s>(sums: &Sums<'s>) -> BTreeMap<&'s str, Timestamp> {
+    let mut ends = BTreeMap::new();
+    for ((metric, target), rates) in sums {
+        if metric.starts_with("container_") && is_counter(metric) {
+            let last_rise = rates.iter().rfind(|(_, rate)| **rate > 0.0);
+            let end = ends.entry(*target).or_insert(Timestamp::MIN);
+            *end = last_rise.map_or(Timestamp::MIN, |(at, _)| *at).max(*end);
         }
     }
-    sums.retain(|(_, target), values| {
-        let n_alive = n_alive.get(target).copied().unwrap_or(n_steps);
-        2 * values.len().min(n_alive) >= n_steps
-    });
+    ends
 }
 
 /// Returns true if cAdvisor also reports `metric` for whole pods and machines, without a `container`. A sum would count it twice.

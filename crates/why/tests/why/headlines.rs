@@ -203,6 +203,22 @@ fn short_runs_of_a_container_are_neither_idle_nor_added_up() {
 }
 
 #[test]
+fn the_last_samples_of_a_deleted_pod_are_no_idle_time() {
+    let world = World::new();
+    world.step("bad", POD, 10, 90);
+    world.step("idle", POD, 8, 0);
+    let steady = Vec::from_iter((0..=74 * 60).step_by(5).map(|at| (at, at as f64)));
+    for metric in ["container_cpu_usage_seconds_total", "calls_total"] {
+        world.write_at(&format!("{metric}{{{POD},container='app'}}"), &steady);
+    }
+    let related = world.answer(&question("sum(bad)")).related;
+    assert_eq!(
+        Vec::from_iter(related.iter().map(|one| &*one.metric)),
+        ["idle"]
+    );
+}
+
+#[test]
 fn a_state_is_as_old_as_its_last_interruption_of_one_scrape() {
     let (world, target) = (World::new(), "job='api',instance='b:80'");
     world.load_from(0, &format!("up{{{target}}} 1x69 0x10"));

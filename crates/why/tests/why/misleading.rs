@@ -171,6 +171,37 @@ fn a_second_cause_goes_before_a_rollout_and_an_old_eviction_is_none() {
 }
 
 #[test]
+fn a_pod_on_a_lost_node_is_not_said_to_run() {
+    for is_node_ready in [true, false] {
+        let world = cluster();
+        let node = "node='n1',condition='Ready',status='true'";
+        world.step(
+            "kube_node_status_condition",
+            node,
+            1,
+            u8::from(is_node_ready),
+        );
+        world.step(
+            "kube_pod_container_status_running",
+            &format!("{POD},container='app'"),
+            1,
+            1,
+        );
+        world.step(
+            "kube_pod_status_ready",
+            &format!("{POD},condition='true'"),
+            1,
+            0,
+        );
+        let known = facts(world, "kube_pod_status_ready == 0", POD).known;
+        let runs = known
+            .iter()
+            .any(|fact| fact.text.to_string().contains("has been running"));
+        assert_eq!(runs, is_node_ready);
+    }
+}
+
+#[test]
 fn failing_liveness_probes_explain_a_restart() {
     let (world, own) = (cluster(), format!("{POD},container='app'"));
     world.step("kube_pod_container_status_restarts_total", &own, 0, 1);

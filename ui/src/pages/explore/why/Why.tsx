@@ -95,11 +95,11 @@ export function Evidence({ title, findings, range }: { title: string; findings: 
         <section class="panel ranking" aria-label="Split by">
           <p>
             <b>Split by</b>
-            {causes[0] ? "how well each label sets the changed series apart" : "the closest labels come first"}
+            the closest labels come first
           </p>
           {labels.slice(0, MOST_LABELS).map(({ name, share }) => (
             <button key={name} type="button" aria-pressed={name === chosen?.name} onClick={() => setSplit(name)}>
-              <b class="cut">{name}</b> {causes[0] && <span>{wholePercent(share)}</span>}
+              <b class="cut">{name}</b>
               <i class="meter">
                 <i style={{ width: `${share * 100}%` }} />
               </i>

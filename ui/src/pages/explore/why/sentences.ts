@@ -15,7 +15,7 @@ export function storyOf({ kind, before, after }: Cause, unit: Unit): string {
     case "changed":
       return `went from ${valueText(before, unit)} to ${valueText(after, unit)}`;
     case "appeared":
-      return `is new, and is at ${valueText(after, unit)}`;
+      return `has appeared, and is at ${valueText(after, unit)}`;
     case "vanished":
       return `was at ${valueText(before, unit)}, and is gone`;
     case "mix":
