@@ -23,6 +23,26 @@ pub enum Field {
     Negative(i32),
 }
 
+impl Field {
+    /// Returns the index of this field's column among ascending `columns`, and inserts a `new` one if there is none. The search begins at
+    /// the index `from`.
+    pub fn place_in<C>(
+        self,
+        columns: &mut Vec<(Self, C)>,
+        from: usize,
+        new: impl FnOnce() -> C,
+    ) -> usize {
+        let earlier = columns[from..]
+            .iter()
+            .take_while(|(other, _)| *other < self);
+        let place = from + earlier.count();
+        if columns.get(place).is_none_or(|(other, _)| *other != self) {
+            columns.insert(place, (self, new()));
+        }
+        place
+    }
+}
+
 /// What decides the bounds of the bucket with a given index.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Bounds {
@@ -95,7 +115,7 @@ impl Bounds {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct HistogramColumns {
     bounds: Bounds,
-    /// Ascending. A histogram that lacks a bucket has a zero there.
+    /// For each field, in ascending order, its number in each histogram. A histogram that lacks a bucket has a zero there.
     columns: Vec<(Field, Vec<f64>)>,
     /// For each histogram, the sum of its [`Histogram::n_samples`] and of those before it.
     total_sizes: Vec<usize>,
@@ -189,13 +209,11 @@ impl HistogramColumns {
         let (n_before, mut place) = (self.len(), 0);
         let max_fields = MAX_FIELDS.min(self.max_numbers / n_before.max(1));
         for field in fields(shape) {
-            let others = self.columns[place..].iter();
-            place += others.take_while(|(other, _)| *other < field).count();
-            if self.columns.get(place).is_none_or(|(own, _)| *own != field) {
-                (self.columns.len() < max_fields).then_some(())?;
-                let column = self.spare.pop().unwrap_or_default();
-                self.columns.insert(place, (field, column));
-            }
+            let n_columns = self.columns.len();
+            place = field.place_in(&mut self.columns, place, || {
+                self.spare.pop().unwrap_or_default()
+            });
+            (self.columns.len() <= max_fields.max(n_columns)).then_some(())?;
             self.columns[place].1.resize(n_before, 0.0);
             self.last_places.push(place);
             place += 1;

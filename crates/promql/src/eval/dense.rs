@@ -74,12 +74,8 @@ impl DenseSum {
 
         let mut place = 0;
         for (field, numbers) in &histograms.columns {
-            let others = columns[place..].iter();
-            place += others.take_while(|(other, _)| other < field).count();
-            if columns.get(place).is_none_or(|(own, _)| own != field) {
-                let zeros = StepVec::filled(all.clone(), KahanSum::default());
-                columns.insert(place, (*field, zeros));
-            }
+            let zeros = || StepVec::filled(all.clone(), KahanSum::default());
+            place = field.place_in(columns, place, zeros);
             let sums = columns[place].1.slice_mut(span.clone());
             for (sum, n) in sums.iter_mut().zip(numbers.slice(span.clone())) {
                 *sum = sum.plus(*n);

@@ -24,7 +24,7 @@ pub(in crate::eval) struct SeriesSamples<'a> {
     pub(in crate::eval) starts: &'a [StartTimestamp],
     /// The samples that are left out between floats; empty unless the series is thinned.
     pub(in crate::eval) omitted: &'a [OmittedSamples],
-    /// Set if the floats are the sums of these histograms.
+    /// The buckets, if the series has counter histograms that were read as columns. `floats` then has the sum of each histogram.
     pub(in crate::eval) counters: Option<Counters<'a>>,
 }
 
