@@ -180,7 +180,8 @@ pub fn plan(expr: &Expr, steps: Steps, options: &QueryOptions) -> Result<Plan, E
     Ok(plan
         .with_joins(planner.join_cuts)
         .with_nested(planner.nested_cuts)
-        .with_filter())
+        .with_filter()
+        .with_single_steps())
 }
 
 #[cfg(test)]

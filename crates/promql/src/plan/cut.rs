@@ -30,6 +30,8 @@ pub struct Cut {
     pub(crate) grid: Grid,
     /// If the operator is an aggregation of another one: the labels by which that groups its series.
     inner_labels: Option<Vec<String>>,
+    /// Whether the operator is a range function with one step, whose selection would have no cut without it.
+    is_last_resort: bool,
 }
 
 /// The operator of a [`Cut`].
@@ -73,6 +75,7 @@ impl Cut {
             op: CutOp::Aggregate(call.clone()),
             grid,
             inner_labels,
+            is_last_resort: false,
         })
     }
 
@@ -84,6 +87,7 @@ impl Cut {
             op: CutOp::Range(call.clone()),
             grid,
             inner_labels: None,
+            is_last_resort: false,
         })
     }
 
@@ -111,6 +115,7 @@ impl Cut {
     fn pays(&self, selection: &Selection) -> bool {
         let millis = (selection.range.end() - selection.range.start()).as_millis();
         !matches!(self.op, CutOp::Range(_))
+            || self.is_last_resort
             || (selection.windows.is_none() && millis >= MIN_MILLIS_PER_STEP * self.grid.len as i64)
     }
 
@@ -159,7 +164,23 @@ impl Plan {
                 op: CutOp::Filter(call.clone()),
                 grid,
                 inner_labels: None,
+                is_last_resort: false,
             });
+        }
+        self
+    }
+
+    /// Uses the cuts of range functions with one step, as rules have them, for the selections that have no others. One number for each series
+    /// costs less than even a few samples.
+    pub(super) fn with_single_steps(mut self) -> Self {
+        let is_needed = |cut: &Cut| {
+            matches!(cut.op, CutOp::Range(_))
+                && cut.grid.len == 1
+                && self.cuts_of(cut.selections[0]).is_empty()
+        };
+        let needed = Vec::from_iter(self.cuts.iter().map(is_needed));
+        for (cut, is_needed) in self.cuts.iter_mut().zip(needed) {
+            cut.is_last_resort = is_needed;
         }
         self
     }

@@ -138,7 +138,7 @@ fn selections_have_windows_if_all_their_selectors_accept_thinned_series() {
 }
 
 #[test]
-fn range_functions_are_cut_if_they_need_many_samples_one_by_one() {
+fn range_functions_are_cut_if_their_result_is_smaller_than_their_samples() {
     let cuts = |text: &'static str| {
         let (expr, at) = (crate::parse(text).unwrap(), Timestamp::from_millis(0));
         let plan = plan(&expr, Steps::Instant(at), &QueryOptions::default()).unwrap();
@@ -152,7 +152,13 @@ fn range_functions_are_cut_if_they_need_many_samples_one_by_one() {
         [(0, "max(deriv(a[1h]))"), (1, "deriv(a[1h])")]
     );
     assert_eq!(cuts("max_over_time(a[1h]) - min_over_time(a[1h])").len(), 2);
-    for text in ["deriv(a[1m])", "rate(a[1h])", "deriv(a[1h:1m])"] {
+    assert_eq!(cuts("sort(rate(a[1m]))"), [(0, "rate(a[1m])")]);
+    assert_eq!(cuts("rate(a[1m]) > 1"), [(1, "rate(a[1m]) > 1")]);
+    for text in [
+        "max_over_time(deriv(a[1m])[1h:1m])",
+        "max_over_time(rate(a[1h])[1h:10m])",
+        "deriv(a[1h:1m])",
+    ] {
         assert_eq!(cuts(text), [], "{text}");
     }
 }
