@@ -142,6 +142,18 @@ impl PackedRow {
         (0..self.n_ordinals()).filter(|index| self.has(*index))
     }
 
+    /// Loads the memory around the values at `index` into the cache of the processor. Each row has memory of its own, and a loop that
+    /// does nothing else waits for all of them at once.
+    pub(crate) fn prefetch<'r>(rows: impl Iterator<Item = &'r Self>, index: usize) {
+        let touch = |row: &Self| {
+            let byte = |place: usize| u32::from(row.bytes.get(place).copied().unwrap_or(0));
+            let n_lengths = row.n_ordinals().div_ceil(2);
+            let guess = n_lengths + (row.bytes.len() - n_lengths) * index / row.n_ordinals().max(1);
+            byte(index / 2) ^ byte(guess) ^ row.offsets.first().unwrap_or(&0)
+        };
+        std::hint::black_box(rows.map(touch).fold(0, |a, b| a ^ b));
+    }
+
     pub(crate) fn cursor(&self) -> Cursor<'_> {
         Cursor::new(&self.bytes, self.n_ordinals(), &self.offsets)
     }

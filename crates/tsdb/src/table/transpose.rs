@@ -43,6 +43,10 @@ impl Table {
         ordinals: impl Iterator<Item = u32>,
     ) {
         let (first, rows) = (part.start as u32, &rows[part]);
+        let mut ordinals = ordinals.peekable();
+        if let Some(ordinal) = ordinals.peek() {
+            PackedRow::prefetch(rows.iter().map(|(_, row)| *row), *ordinal as usize);
+        }
         let mut cursors: Vec<Cursor<'_>> = rows.iter().map(|(_, row)| row.cursor()).collect();
         let has_times = rows.iter().any(|(_, row)| row.has_times());
         let has_extras = rows.iter().any(|(_, row)| row.extras().is_some());

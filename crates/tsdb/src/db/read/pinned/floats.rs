@@ -29,7 +29,7 @@ use crate::{
     dictionary::{Dictionary, Reducer},
     group::{Group, HeadRow},
     keys::FamilyKind,
-    row::{DictionaryId, Ordinal},
+    row::{DictionaryId, Ordinal, PackedRow},
     table::{RowRange, Table},
     thin::MIN_ROWS_PER_EDGE,
 };
@@ -237,7 +237,11 @@ impl FloatReader<'_> {
         let header = last.map(|index| rows[index].header);
         self.head.skipped_until = header.map(|header| header.at.min(header.slot));
         let rows = rows[last.unwrap_or(0)..].iter();
-        for row in rows.filter(|row| range.contains(row.header.at)) {
+        let rows = rows.filter(|row| range.contains(row.header.at));
+        if let Some(first) = current.selection.values().find_map(RoaringBitmap::min) {
+            PackedRow::prefetch(rows.clone().map(|row| &row.values), first as usize);
+        }
+        for row in rows {
             let Some(dictionary) = group.dictionary(row.values.dictionary()) else {
                 continue;
             };
