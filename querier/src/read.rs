@@ -89,6 +89,8 @@ struct Shortcuts {
     thinned_samples: bool,
     /// Whether groups with a common instance are taken to share series, without a look at their label sets.
     instances_suffice: bool,
+    /// Whether a replica that has only copies of a group leaves it to their writer.
+    writers_suffice: bool,
 }
 
 /// The series of a [`Request`].
@@ -240,6 +242,7 @@ impl Reader {
         let mut shortcuts = Shortcuts {
             running_digests: true,
             instances_suffice: true,
+            writers_suffice: true,
             thinned_samples: request.foreign.is_empty() && packs.is_none_or(|packs| packs.is_alone),
         };
         loop {
@@ -262,6 +265,7 @@ impl Reader {
             match retry {
                 Retry::Outdated => {}
                 Retry::InstancesShared => shortcuts.instances_suffice = false,
+                Retry::NeedsCopies => shortcuts.writers_suffice = false,
                 Retry::DigestsDiffer => shortcuts.running_digests = false,
                 Retry::NeedsRawSamples => shortcuts.thinned_samples = false,
                 Retry::Without(node) => excluded.push(node),

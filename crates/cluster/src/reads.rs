@@ -6,7 +6,9 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use futures::stream::BoxStream;
-use model::{Changes, Damage, GroupKey, GroupSlice, GroupSummary, SummaryOptions};
+use model::{
+    Changes, Damage, GroupKey, GroupSlice, GroupSummary, NodeId, SummaryOptions, Timestamp,
+};
 use promql::{Plan, partial::Partial, source::Selection};
 use proto::{WireError, v1};
 use tonic::Status;
@@ -30,6 +32,8 @@ pub struct SummaryRequest {
     pub max_small_series: u64,
     /// Asks for this part of the archive in place of the disk.
     pub archived: Option<ArchiveShare>,
+    /// The ingester may leave out the groups of which it has only copies from one of these.
+    pub writers: Vec<NodeId>,
 }
 
 /// A query whose aggregations ingesters may compute over their groups.
@@ -73,7 +77,11 @@ pub struct ReadBatch {
     pub selection: usize,
     /// In the first batch that answers a [`SummaryRequest`]: the version of the data before it was read.
     pub changes: Option<Changes>,
-    /// The same for a request to the archive: what that has.
+    /// In that batch: from this time on, the ingester has every scraped sample that it has ever stored.
+    pub kept_since: Option<Timestamp>,
+    /// In that batch: those [`SummaryRequest::writers`] to which it has left groups.
+    pub needed_writers: Vec<NodeId>,
+    /// In the first batch that answers a request to the archive: what that has.
     pub archived: Option<ArchiveReport>,
     /// The groups that can be read from the [`Pin`].
     pub summaries: Vec<GroupSummary>,
@@ -132,6 +140,7 @@ impl From<&SummaryRequest> for v1::SummarizeRequest {
             accepts_thinned: request.accepts_thinned,
             max_small_series: request.max_small_series,
             archived: request.archived.as_ref().map(Into::into),
+            writers: request.writers.iter().map(|node| node.0).collect(),
         }
     }
 }
@@ -173,6 +182,7 @@ impl TryFrom<v1::SummarizeRequest> for SummaryRequest {
             accepts_thinned: request.accepts_thinned,
             max_small_series: request.max_small_series,
             archived: request.archived.map(TryInto::try_into).transpose()?,
+            writers: request.writers.into_iter().map(NodeId).collect(),
         })
     }
 }

@@ -43,7 +43,7 @@ pub(crate) use self::{
     ordinal_set::OrdinalSet,
     rows::PackedRows,
     sealed::SealedHead,
-    slot_runs::SlotRuns,
+    slot_runs::{SlotRun, SlotRuns},
     weight::Weight,
 };
 use crate::{

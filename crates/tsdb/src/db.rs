@@ -33,7 +33,7 @@ pub use self::{
     read::{
         group::Needs,
         isolation::Isolation,
-        pinned::{FloatReader, OpenGroup, PinnedSelection},
+        pinned::{Copies, FloatReader, OpenGroup, PinnedSelection},
         select::Selection,
     },
     state::{
@@ -171,7 +171,7 @@ impl Tsdb {
         options: Options,
         now: Timestamp,
     ) -> Result<Self, TsdbError> {
-        check_format(&*store)?;
+        let has_format = check_format(&*store)?.is_some();
         let (tombstones, errors) = Tombstones::load(&*store)?;
         let arrivals = Arrivals::load(&*store)?;
         let dictionary_ids = DictionaryIds::load(&*store)?;
@@ -225,6 +225,9 @@ impl Tsdb {
         db.families
             .unsealed
             .limit_inherited(latest + EXPLICIT_AFTER);
+        if has_format || db.times.range().is_some() {
+            db.times.note_lacking(latest);
+        }
         Ok(db)
     }
 
@@ -275,15 +278,18 @@ impl Tsdb {
     }
 }
 
-fn check_format(store: &dyn Store) -> Result<(), TsdbError> {
+/// Marks the store with the current format. Returns the one that it had, unless it is new.
+fn check_format(store: &dyn Store) -> Result<Option<u64>, TsdbError> {
     store.create_family(META)?;
     let parse = |found: Vec<u8>| String::from_utf8_lossy(&found).parse().unwrap_or(u64::MAX);
-    match store.get(META, FORMAT_KEY)?.map(parse) {
-        Some(FORMAT) => Ok(()),
+    let found = store.get(META, FORMAT_KEY)?.map(parse);
+    match found {
+        Some(FORMAT) => Ok(found),
         None | Some(OLDEST_FORMAT..FORMAT) => {
             let mut batch = Batch::new();
             batch.put(META, FORMAT_KEY, FORMAT.to_string());
-            Ok(store.write_synced(batch)?)
+            store.write_synced(batch)?;
+            Ok(found)
         }
         Some(found) => Err(TsdbError::NewerFormat {
             found,

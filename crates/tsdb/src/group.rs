@@ -8,6 +8,7 @@ use crate::{
     db::MAX_AHEAD,
     dictionary::Dictionary,
     error::TsdbError,
+    recent_rows::{Origin, RecentRows},
     row::{DictionaryId, Ordinal, PackedRow},
 };
 
@@ -68,6 +69,7 @@ pub(crate) struct Group {
     pub(crate) dictionaries: Vec<Dictionary>,
     /// The head, ascending by slot.
     pub(crate) rows: Vec<HeadRow>,
+    pub(crate) recent: RecentRows,
     /// The latest version of any row.
     version: HeadVersion,
     /// The latest version of any row that has left the head.
@@ -112,6 +114,7 @@ impl Group {
             key,
             dictionaries: vec![Dictionary::new(dictionary)],
             rows: Vec::new(),
+            recent: RecentRows::after(Timestamp::MIN),
             version: HeadVersion::default(),
             flushed_version: HeadVersion::default(),
             last_slot: None,
@@ -159,9 +162,14 @@ impl Group {
         Cow::Owned(rows)
     }
 
+    /// Returns true if no row has entered the head after `version`.
+    pub(crate) fn is_unchanged_since(&self, version: HeadVersion) -> bool {
+        self.version <= version
+    }
+
     /// Returns the number of rows before the first one that is newer than `version`.
     pub(crate) fn n_rows_until(&self, version: HeadVersion) -> usize {
-        if self.version <= version {
+        if self.is_unchanged_since(version) {
             return self.rows.len();
         }
         let rows = self.rows.iter();
@@ -203,6 +211,7 @@ impl Group {
     pub(crate) fn begin_anew(&mut self, id: DictionaryId) {
         self.dictionaries.push(Dictionary::new(id));
         (self.last_slot, self.interval) = (None, None);
+        self.recent = RecentRows::after(self.recent.last_slot());
     }
 
     /// Returns true if no more rows are expected at the instant `now`.
@@ -274,13 +283,15 @@ impl Group {
     }
 
     /// Appends a row with a newer slot than all others.
-    pub(crate) fn push(&mut self, row: HeadRow) {
+    pub(crate) fn push(&mut self, row: HeadRow, origin: Origin) {
+        self.recent.push(&row.header, origin);
         self.note_newest(&row);
         self.rows.push(row);
     }
 
     /// Replaces the row at `index` and returns it.
     pub(crate) fn replace(&mut self, index: usize, row: HeadRow) -> HeadRow {
+        self.recent.forget_until(row.header.slot);
         self.note_newest(&row);
         std::mem::replace(&mut self.rows[index], row)
     }

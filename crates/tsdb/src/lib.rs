@@ -30,6 +30,7 @@ mod index;
 mod keys;
 pub mod pack;
 mod pushed;
+mod recent_rows;
 mod record;
 mod row;
 mod table;
@@ -40,12 +41,12 @@ mod volume;
 pub use activity::{Activity, SeriesCount, is_active};
 pub use codec::{DecodeError, histograms::fits as histogram_fits};
 pub use db::{
-    AppendOutcome, Arrival, Counted, DamagedRange, DelayedDeletion, DiskShare, EncodedRow, Export,
-    FORMAT, FloatReader, Grafter, InventoryEntry, Isolation, MAX_AHEAD, MaintenanceStats, Needs,
-    NumberedSpan, OpenGroup, OpenTransfer, Options, OutgoingRow, PinnedSelection, PushOutcome,
-    PushedSamples, ReceivedSeries, RejectedHistory, RejectedSample, RelayGroup, Retention,
-    SampleIndex, SealedPart, Selection, SentSeries, SeriesName, SeriesOrdinals, Size, Stats,
-    StoredDay, Totals, TransferOutcome, Tsdb, VerifyReport, explicit_times,
+    AppendOutcome, Arrival, Copies, Counted, DamagedRange, DelayedDeletion, DiskShare, EncodedRow,
+    Export, FORMAT, FloatReader, Grafter, InventoryEntry, Isolation, MAX_AHEAD, MaintenanceStats,
+    Needs, NumberedSpan, OpenGroup, OpenTransfer, Options, OutgoingRow, PinnedSelection,
+    PushOutcome, PushedSamples, ReceivedSeries, RejectedHistory, RejectedSample, RelayGroup,
+    Retention, SampleIndex, SealedPart, Selection, SentSeries, SeriesName, SeriesOrdinals, Size,
+    Stats, StoredDay, Totals, TransferOutcome, Tsdb, VerifyReport, explicit_times,
 };
 pub use error::{ErrorKind, RejectReason, TsdbError};
 pub use exemplars::{ExemplarOutcome, Exemplars};

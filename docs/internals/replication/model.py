@@ -22,6 +22,7 @@ A set of (shard, time) is a list with one integer for each shard, whose bit t st
         after scaling, they have ended without any one member
     P8  no lease ends and no shard moves because of a time in which no leader could hear the members
     P9  a member at which pushes fail delays them only until it is set aside; that leaves fewer members without a lease than there are copies
+    P10 a member leaves a target out of an answer only if its writer answers, and has the same or a better row for each of its slots
 """
 import argparse
 import collections
@@ -63,6 +64,9 @@ MUTATIONS = {
     "forget-the-lost": "nobody remembers that a disk was lost",
     "leave-unchecked": "a member leaves by an old state",
     "leave-early": "a member leaves when one other has what it had",
+    "leave-to-relays": "a replica leaves a target to the sender of its rows, although that has not stored them",
+    "leave-to-restarted": "a replica leaves rows to a writer that has restarted since, and may have lost them",
+    "leave-to-trimmed": "a replica leaves rows to a writer whose size limit has dropped them",
     "keep-successes": "a success that was not acknowledged gets no note",
     "only-scraper-owes": "a replica does not owe a shipped success, although a third replica may lack it",
     "ack-unknown": "a replica acknowledges a row of a target that it does not know yet",
@@ -303,6 +307,7 @@ class Ingester:
         self.waiting, self.deferred = {}, {}  # (target, slot) -> the ticks in which nobody was busy; target -> when it was last claimed
         self.relayed, self.progress = set(), {}  # targets; peer -> when it was heard, its clock, what it was scraping
         self.is_stored = {}  # (target, slot) -> whether it was a replica then
+        self.copies = {}  # (target, slot) -> the row that was shipped to this process, and the sender that has stored it
         self.heard = {}  # peer -> the ticks for which everything that it had is here
         self.unacknowledged = {}  # success that was scraped or shipped -> when, and whether all replicas have acknowledged it
         self.written = set()  # the successes and ends that it has scraped, was shipped or has written since the last sync
@@ -339,6 +344,11 @@ class Ingester:
         late = [0] * N_SHARDS if MUTATION == "owe-first-slots" else self.disk.late_targets
         missed = self.disk.missed_slots if of_pushes else [0] * N_SHARDS
         return [union(sets) & known for sets in zip(self.disk.has, late, missed)]
+
+    def kept_since(self) -> int:
+        """The slot from which on it has every row that it has ever stored."""
+        started = 0 if MUTATION == "leave-to-restarted" else self.began + self.skew + SKEW
+        return max(started, 0 if MUTATION == "leave-to-trimmed" else self.disk.dropped)
 
     def claimed_epoch(self) -> int | None:
         """The known epoch, once its coverage of the shards that it takes over begins before that of their keepers can end."""
@@ -733,6 +743,8 @@ class Cluster:
                 if is_sent and is_open and key[0] in peer.targets and peer.full_until <= self.now:
                     peer.store(key, row)
                     holders[key].append(peer)
+                    if member.is_stored[key] or MUTATION == "leave-to-relays":
+                        peer.copies[key] = row, member.number
                     # Above the watermark, nobody has copied the slot without the row, and a crash leaves a hole.
                     is_in_time = key[1] > peer.disk.watermark or MUTATION == "ack-passed"
                     if is_in_time and (peer.state.version == member.state.version or MUTATION == "ack-any-version"):
@@ -937,6 +949,8 @@ class Cluster:
         for member in answering:
             if len(member.disk.deletions) < len(state.deletions) and MUTATION != "delete-late":
                 member.disk.delete(state.deletions)  # The request names the last one, and the ingester asks for it.
+        for length in (INTERVAL, 4 * INTERVAL, 8 * INTERVAL):
+            self.check_left_targets(answering, self.now - length)
         found = {k for m in answering for k in (*m.disk.rows, *m.disk.pushed)}
         missing, missing_pushes, is_everyone = [], [], state.current() <= {m.number for m in answering}
         for shard in range(N_SHARDS):
@@ -970,6 +984,23 @@ class Cluster:
                 raise Violation(f"P1: a counter falls from {last[target]} to {value}, target {target}, slot {slot}, {where}")
             last[target] = value if is_success else last.get(target, 0)
         return found, missing
+
+    def check_left_targets(self, answering: list[Ingester], since: int) -> None:
+        """In a query from the slot `since` on, a member leaves a target to the writer of which it has only copies."""
+        writers = {m.number: m for m in answering if m.kept_since() <= since}
+        for member in answering:
+            by_target: dict[int, dict] = {}
+            for key, row in member.disk.rows.items():
+                if key[1] >= since:
+                    by_target.setdefault(key[0], {})[key] = row
+            for rows in by_target.values():
+                senders = {member.copies[key][1] if member.copies.get(key, (None,))[0] == row else None for key, row in rows.items()}
+                if len(senders) > 1 or (writer := writers.get(senders.pop())) is None:
+                    continue
+                self.stats["left"] += 1
+                for key, row in rows.items():
+                    if writer.disk.rows.get(key, ()) < row and not is_deleted(key, writer.disk.deletions):
+                        raise Violation(f"P10: {member.number} leaves target {key[0]} to {writer.number}, which lacks slot {key[1]}")
 
     # Disturbances.
     def disturb(self, what, who, length):

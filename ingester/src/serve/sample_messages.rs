@@ -1,6 +1,6 @@
 //! Converts batches of samples, summaries and aggregates to gRPC messages of limited size.
 use cluster::{ReadBatch, partial};
-use model::GroupSlice;
+use model::{GroupSlice, Timestamp};
 use prost::Message;
 use proto::v1;
 
@@ -30,6 +30,8 @@ pub(super) fn summarize(batch: ReadBatch) -> Vec<v1::SummarizeResponse> {
         });
     let changes = batch.changes.map(|changes| v1::SummarizeResponse {
         changes: Some(changes.into()),
+        kept_since_millis: batch.kept_since.map(Timestamp::as_millis),
+        needed_writers: batch.needed_writers.iter().map(|node| node.0).collect(),
         ..empty()
     });
     let archived = batch.archived.map(|report| v1::SummarizeResponse {

@@ -1,5 +1,5 @@
 //! The first call of a query: pins its selections, and sends the summaries or the samples of their groups.
-use std::sync::Arc;
+use std::{iter::once, sync::Arc};
 
 use cluster::{ReadBatch, SummaryRequest};
 use futures::{StreamExt as _, stream};
@@ -7,7 +7,7 @@ use model::{DataVersion, SummaryOptions};
 use promql::Check;
 use runtime::Canceled;
 use tonic::Status;
-use tsdb::PinnedSelection;
+use tsdb::{Copies, PinnedSelection};
 
 use super::{
     Serving,
@@ -51,11 +51,9 @@ pub(super) async fn summarize<M: Send + 'static>(
     let (isolation, canceled) = (db.isolate(), Canceled::default());
     let _guard = canceled.on_drop();
     let work = move || {
-        let version = ReadBatch {
-            changes: Some(changes),
-            ..ReadBatch::default()
-        };
-        let (mut batches, mut later) = (vec![version], Vec::new());
+        let starts = request.selections.iter().map(|(one, _)| one.range.start());
+        let mut copies = Copies::new(&request.writers, starts.min().unwrap_or_default());
+        let (mut batches, mut later) = (Vec::new(), Vec::new());
         for (index, (selection, summary)) in request.selections.iter().enumerate() {
             if canceled.get() {
                 return Err(Status::cancelled("the query has ended"));
@@ -72,7 +70,8 @@ pub(super) async fn summarize<M: Send + 'static>(
                     ..ReadBatch::default()
                 });
             }
-            let pinned = selected.pin().map_err(|error| status(&error))?;
+            let mut pinned = selected.pin().map_err(|error| status(&error))?;
+            copies.leave_out(&mut pinned);
             let is_small = pinned.is_small(request.max_small_series);
             query.selections.push(Selected::Stored(pinned));
             query.windows.push(selection.windows);
@@ -99,7 +98,13 @@ pub(super) async fn summarize<M: Send + 'static>(
         }
 
         let has_summaries = batches.iter().any(|batch| !batch.summaries.is_empty());
-        let first: Vec<M> = batches.into_iter().flat_map(encode).collect();
+        let version = ReadBatch {
+            changes: Some(changes),
+            kept_since: Some(isolation.kept_since()),
+            needed_writers: copies.needed_writers(),
+            ..ReadBatch::default()
+        };
+        let first: Vec<M> = once(version).chain(batches).flat_map(encode).collect();
         let query = Arc::new(query);
         let pinned = Arc::clone(&query);
         let samples = stream::iter(later).flat_map(move |(index, options)| {

@@ -58,6 +58,7 @@ async fn aggregate(
     let request = Arc::new(SummaryRequest {
         max_small_series: 0,
         archived: None,
+        writers: Vec::new(),
         grouping_labels: Default::default(),
         selections: Vec::from_iter(
             plan.selections

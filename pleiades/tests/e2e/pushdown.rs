@@ -176,3 +176,37 @@ async fn pushed_series_are_aggregated_by_one_replica_even_if_only_one_has_a_runn
     cluster.start_member("ingester-0", TIMEOUT).await.unwrap();
     until("one has none", is_pushed_down).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_group_is_read_where_it_was_scraped_until_that_ingester_fails() {
+    const N_TARGETS: u64 = 12;
+    let (dir, pages) = (tempfile::tempdir().unwrap(), Pages::start().await);
+    let config = pages.config_with_known_values(N_TARGETS as _, "5s");
+    std::fs::write(dir.path().join("prometheus.yml"), config).unwrap();
+    let cluster = start_cluster(dir.path(), &["--discoverers=1", "--ingesters=2"]).await;
+    let api = cluster.api();
+    until("both ingesters have each target", async || {
+        cluster.is_repaired().await?;
+        equal(
+            api.value("count(count_over_time(up[1m]) > 2)").await?,
+            N_TARGETS as f64,
+        )
+    })
+    .await;
+
+    let n_read = async |strategy: &str| {
+        let path = format!("/api/v1/query?query=up&explain=true&strategy={strategy}");
+        let data = api.data(&path).await.unwrap();
+        assert_eq!(data["result"].as_array().unwrap().len() as u64, N_TARGETS);
+        let ingesters = data["explanation"]["ingesters"].as_array().unwrap().iter();
+        ingesters
+            .filter_map(|one| one["series"].as_u64())
+            .sum::<u64>()
+    };
+    assert_eq!(n_read("all-replicas").await, 2 * N_TARGETS);
+    // A busy machine may have had a few slots scraped by the second replica.
+    assert!(n_read("pushdown").await < 3 * N_TARGETS / 2);
+
+    cluster.local(&["kill", "ingester-0"]).await.unwrap();
+    assert_eq!(n_read("pushdown").await, N_TARGETS);
+}

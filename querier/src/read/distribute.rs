@@ -15,7 +15,11 @@ mod moves;
 #[cfg(test)]
 mod tests;
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    sync::Arc,
+    time::Duration,
+};
 
 use cluster::{
     Aggregation, Cluster, IngesterClient, IngesterError, Pin, ReadBatch, SummaryRequest,
@@ -25,7 +29,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use merge::Slices;
 use model::{
     Changes, Damage, DynSort as _, GroupContent, GroupSummary, Millis, NodeId, Outcome,
-    SummaryOptions, TimeRange,
+    SummaryOptions, TimeRange, Timestamp,
 };
 use parking_lot::Mutex;
 use proto::v1;
@@ -86,6 +90,10 @@ struct Pinned {
     damage: Vec<Damage>,
     /// The version of its data. An answer from the archive has none.
     changes: Option<Changes>,
+    /// See [`ReadBatch::kept_since`].
+    kept_since: Timestamp,
+    /// The ingesters to which it has left groups.
+    needed_writers: Vec<NodeId>,
 }
 
 /// What the ingesters report in response to `Summarize`.
@@ -114,6 +122,7 @@ impl Distribution<'_> {
             now,
         };
         let (answers, reports) = self.survey().await?;
+        self.check_writers(&answers)?;
         let has_answered = |node| answers.answers.iter().any(|(other, _)| *other == node);
         let (mut counts, mut reads) = (BTreeMap::new(), Vec::new());
         for selection in 0..reports.surveys.len() {
@@ -175,6 +184,30 @@ impl Distribution<'_> {
         tracing::Span::current().record("groups", tracing::field::debug(&counts));
         response.explanation.groups = counts;
         Ok(response)
+    }
+
+    /// Returns the ingesters to which the others may leave groups.
+    fn writers(&self) -> Vec<NodeId> {
+        if !self.shortcuts.writers_suffice || self.request.strategy == Strategy::AllReplicas {
+            return Vec::new();
+        }
+        let mut writers = (self.ingesters).writers(self.cluster, self.scope.range.start());
+        writers.retain(|node| !self.excluded.contains(node));
+        writers
+    }
+
+    /// Fails unless the ingesters to which others have left groups have answered, and still have the rows that they have shipped.
+    fn check_writers(&self, answers: &Answers<Pinned>) -> Result<(), ReadError> {
+        let mut intact = BTreeSet::new();
+        for (node, pinned) in &answers.answers {
+            self.ingesters.record_kept_since(*node, pinned.kept_since);
+            intact.extend((pinned.kept_since <= self.scope.range.start()).then_some(*node));
+        }
+        if answers.needed_writers().all(|node| intact.contains(&node)) {
+            Ok(())
+        } else {
+            Err(Retry::NeedsCopies.into())
+        }
     }
 
     /// Goes on without some rows that only `node` has. Fails if another selection may have got them: an ingester counts for all or none.
@@ -268,6 +301,7 @@ impl Distribution<'_> {
             options,
             grouping_labels.collect(),
             is_alone && !is_last_strategy && self.shortcuts.thinned_samples,
+            self.writers(),
         );
         let ask = |node, client| Arc::clone(&reports).add_from(node, client);
         let answers = self.ingesters.ask(
@@ -286,6 +320,7 @@ impl Distribution<'_> {
         options: impl Fn(usize) -> Option<SummaryOptions>,
         grouping_labels: BTreeMap<usize, Vec<String>>,
         accepts_thinned: bool,
+        writers: Vec<NodeId>,
     ) -> Arc<Reports> {
         let is_last_strategy = self.request.strategy == Strategy::AllReplicas;
         let selections = self.request.selections.iter().enumerate();
@@ -299,6 +334,7 @@ impl Distribution<'_> {
             max_small_series: self.max_small_series,
             accepts_thinned,
             archived: None,
+            writers,
         };
         let survey =
             |i: usize| {
@@ -371,6 +407,13 @@ impl Distribution<'_> {
     }
 }
 
+impl Answers<Pinned> {
+    /// Iterates over the ingesters to which others have left groups, with repetitions.
+    fn needed_writers(&self) -> impl Iterator<Item = NodeId> {
+        (self.answers.iter()).flat_map(|(_, pinned)| pinned.needed_writers.iter().copied())
+    }
+}
+
 impl Reports {
     /// Takes the surveys of `selections`.
     fn take(&self, selections: &[usize]) -> Vec<Survey> {
@@ -388,7 +431,10 @@ impl Reports {
         client: IngesterClient,
     ) -> Result<(Arc<Coverage>, Pinned), ReadError> {
         let (mut damage, mut changes, mut within_limits) = (Vec::new(), None, Ok(()));
+        let (mut kept_since, mut needed_writers) = (None, Vec::new());
         let take = |mut batch: ReadBatch| {
+            kept_since = kept_since.or(batch.kept_since);
+            needed_writers.append(&mut batch.needed_writers);
             damage.append(&mut batch.damage);
             changes = changes.or(batch.changes);
             self.add(node, batch);
@@ -416,6 +462,8 @@ impl Reports {
                 pin,
                 damage,
                 changes,
+                kept_since: kept_since.unwrap_or(Timestamp::MAX),
+                needed_writers,
             },
         ))
     }

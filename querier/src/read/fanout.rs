@@ -11,6 +11,7 @@ mod answers;
 mod catalogs;
 mod patience;
 mod round;
+mod writers;
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap},
@@ -60,6 +61,8 @@ pub(crate) struct Ingesters {
     failures: Arc<Mutex<HashMap<u32, Instant>>>,
     /// When another replica last finished the work of each ingester before it.
     overtaken: Arc<Mutex<HashMap<NodeId, Instant>>>,
+    /// What each ingester has last reported as [`cluster::ReadBatch::kept_since`].
+    kept_since: Arc<Mutex<HashMap<NodeId, Timestamp>>>,
     coverages: CoverageCache,
     sessions: Sessions,
     contacts: Arc<Mutex<BTreeMap<NodeId, Contact>>>,
@@ -89,6 +92,7 @@ impl Ingesters {
             components: components.clone(),
             failures: Arc::default(),
             overtaken: Arc::default(),
+            kept_since: Arc::default(),
             coverages: CoverageCache::default(),
             sessions: Sessions::default(),
             contacts: Arc::default(),

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use coverage::Coverage;
 use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
-use model::{Catalog, Changes, DataVersion, GroupKey};
+use model::{Catalog, Changes, DataVersion, GroupKey, NodeId, Timestamp};
 use parking_lot::Mutex;
 use proto::{
     MAX_MESSAGE_BYTES, SliceJoiner,
@@ -81,6 +81,8 @@ impl IngesterClient {
             let batch = ReadBatch {
                 selection: message.selection as usize,
                 changes: message.changes.map(Into::into),
+                kept_since: message.kept_since_millis.map(Timestamp::from_millis),
+                needed_writers: message.needed_writers.into_iter().map(NodeId).collect(),
                 archived: message.archived.map(TryInto::try_into).transpose()?,
                 slices: joiner.packed(&message.slices).map_err(invalid)?,
                 summaries: summaries.collect::<Result<_, _>>().map_err(invalid)?,

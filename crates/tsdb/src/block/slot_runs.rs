@@ -12,7 +12,7 @@ pub(crate) struct SlotRuns(Arc<[SlotRun]>);
 
 /// Evenly spaced rows with one stamp.
 #[derive(Clone, Copy, Debug)]
-struct SlotRun {
+pub(crate) struct SlotRun {
     rows: RowRun,
     /// The least and the greatest distance from a slot to the time of its row.
     delays: [Millis; 2],
@@ -21,32 +21,68 @@ struct SlotRun {
 impl SlotRuns {
     /// Returns `None` if `rows`, which ascend by slot, are too irregular.
     pub(crate) fn of(rows: &[RowHeader]) -> Option<Self> {
-        let mut runs = Vec::new();
+        let mut runs = Vec::<SlotRun>::new();
         for row in rows {
-            RowRun::push(&mut runs, row.slot, row.stamp, true);
-        }
-        let mut rest = rows;
-        let with_delays = |run: &RowRun| {
-            let own;
-            (own, rest) = rest.split_at(run.n_rows as usize);
-            let delays = own.iter().map(|row| row.at - row.slot);
-            SlotRun {
-                rows: *run,
-                delays: [delays.clone().min(), delays.max()].map(Option::unwrap_or_default),
+            if !runs.last_mut().is_some_and(|last| last.extend(row)) {
+                runs.push(SlotRun::new(row));
             }
-        };
-        (runs.len() <= MAX_RUNS).then(|| Self(runs.iter().map(with_delays).collect()))
+        }
+        (runs.len() <= MAX_RUNS).then(|| Self(runs.into()))
     }
 
     pub(crate) fn n_bytes(&self) -> usize {
         size_of_val(&*self.0)
     }
 
-    /// Appends the rows that have a slot in `slots` or a time in `range`. Appends nothing and returns false if only the exact times
-    /// can tell which those are.
+    /// See [`SlotRun::push_all`].
     pub(crate) fn push_to(
         &self,
         runs: &mut Vec<RowRun>,
+        slots: TimeRange,
+        range: TimeRange,
+    ) -> bool {
+        SlotRun::push_all(runs, &self.0, slots, range)
+    }
+}
+
+impl SlotRun {
+    /// Returns the run of one row.
+    pub(crate) fn new(row: &RowHeader) -> Self {
+        Self {
+            rows: RowRun {
+                first: row.slot,
+                interval: Millis::ZERO,
+                n_rows: 1,
+                stamp: row.stamp,
+                is_in_range: true,
+            },
+            delays: [row.at - row.slot; 2],
+        }
+    }
+
+    /// Adds a later row. Returns false if it does not continue the run.
+    pub(crate) fn extend(&mut self, row: &RowHeader) -> bool {
+        let interval = row.slot - self.last_slot();
+        let rows = &mut self.rows;
+        if rows.stamp != row.stamp || (rows.n_rows > 1 && interval != rows.interval) {
+            return false;
+        }
+        (rows.interval, rows.n_rows) = (interval, rows.n_rows + 1);
+        let ([least, greatest], delay) = (self.delays, row.at - row.slot);
+        self.delays = [least.min(delay), greatest.max(delay)];
+        true
+    }
+
+    pub(crate) fn last_slot(&self) -> Timestamp {
+        let rows = &self.rows;
+        rows.first + Millis::new(rows.interval.as_millis() * i64::from(rows.n_rows - 1))
+    }
+
+    /// Appends the rows of `all` that have a slot in `slots` or a time in `range`. Appends nothing and returns false if only the exact
+    /// times can tell which those are.
+    pub(crate) fn push_all(
+        runs: &mut Vec<RowRun>,
+        all: &[Self],
         slots: TimeRange,
         range: TimeRange,
     ) -> bool {
@@ -57,10 +93,10 @@ impl SlotRuns {
             );
             early == late && listed.start <= early.start && early.end <= listed.end
         };
-        if !self.0.iter().all(is_clear) {
+        if !all.iter().all(is_clear) {
             return false;
         }
-        for run in &*self.0 {
+        for run in all {
             let (listed, inside) = (
                 run.rows_in(slots, Millis::ZERO),
                 run.rows_in(range, run.delays[0]),
@@ -75,9 +111,7 @@ impl SlotRuns {
         }
         true
     }
-}
 
-impl SlotRun {
     /// Returns the rows whose times would be in `range` if all had this `delay`.
     fn rows_in(&self, range: TimeRange, delay: Millis) -> Range<u32> {
         let RowRun {

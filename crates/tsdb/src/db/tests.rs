@@ -315,6 +315,7 @@ mod churn;
 mod clock;
 mod commit;
 mod concurrent;
+mod copies;
 mod damage;
 mod deleted_labels;
 mod deletes;

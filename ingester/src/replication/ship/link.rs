@@ -160,6 +160,7 @@ impl Link {
             record: row.record,
             new_ordinals: row.new_ordinals,
             new_labels: row.new_labels,
+            is_stored: row.is_stored,
             metadata: is_changed.then(|| v1::MetadataResponse {
                 metrics: metadata.iter().map(|entry| to_message(entry)).collect(),
             }),

@@ -119,6 +119,7 @@ fn store(
         record: row.record,
         new_ordinals: row.new_ordinals,
         new_labels: row.new_labels,
+        is_stored: row.is_stored,
     };
     let mut caches = state.caches.received.lock();
     let series = entry(&mut caches, sender, N_SENDERS);

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use cluster::{ArchiveReport, ArchiveShare, IngesterError, SummaryRequest};
 use futures::future::try_join_all;
 use merge::Slices;
-use model::{NodeId, SummaryOptions};
+use model::{NodeId, SummaryOptions, Timestamp};
 use tokio::time::{Instant, timeout_at};
 
 use super::{
@@ -43,6 +43,7 @@ impl Distribution<'_> {
             |selection| Some(options(selection)),
             Default::default(),
             is_thinned,
+            Vec::new(),
         );
         let surveys =
             (packs.shares.iter()).map(|(node, share)| self.survey_share(&reports, *node, share));
@@ -131,6 +132,8 @@ impl Distribution<'_> {
             pin,
             damage: Vec::new(),
             changes: None,
+            kept_since: Timestamp::MAX,
+            needed_writers: Vec::new(),
         };
         let report =
             report.ok_or_else(|| failed(IngesterError::Failed("it has no archive".to_owned())))?;

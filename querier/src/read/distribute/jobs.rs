@@ -15,7 +15,7 @@ use tracing::{Instrument as _, field::Empty};
 
 use super::{Distribution, Pinned, assign::Job, dispatch::Replicas};
 use crate::read::{
-    Answers, ReadError,
+    Answers, ReadError, Retry,
     completeness::Needed,
     explain::id_of,
     fanout::{GRACE, LATE, run_call},
@@ -108,6 +108,11 @@ impl PinnedReplicas<'_> {
             .find(|(other, _)| *other == node)?;
         Some((pinned.pin.clone()?, pinned.client.is_local()))
     }
+
+    /// Returns true if other replicas may have groups of `job` that they have not described.
+    fn has_hidden_copies(&self, job: &Job) -> bool {
+        !job.is_replaceable && self.answers.needed_writers().any(|node| node == job.node)
+    }
 }
 
 impl Replicas for PinnedReplicas<'_> {
@@ -172,7 +177,8 @@ impl Replicas for PinnedReplicas<'_> {
     }
 
     fn hedge_delay(&self, job: &Job) -> Duration {
-        let for_copies = self.distribution.scope.hedge.filter(|_| job.is_replaceable);
+        let has_copies = job.is_replaceable || self.has_hidden_copies(job);
+        let for_copies = self.distribution.scope.hedge.filter(|_| has_copies);
         let range = self.distribution.request.selections[job.selection()].range;
         let n_hours = (range.end() - range.start()).as_millis().unsigned_abs() / 3_600_000;
         let work = job.n_series().saturating_mul(n_hours + 1);
@@ -193,6 +199,9 @@ impl Replicas for PinnedReplicas<'_> {
     fn accept_replacement(&self, job: &Job) -> Result<(), ReadError> {
         if job.is_replaceable || job.groups.iter().all(|group| group.key.is_pushed()) {
             return Ok(());
+        }
+        if self.has_hidden_copies(job) {
+            return Err(Retry::NeedsCopies.into());
         }
         self.distribution.do_without(job.node)
     }

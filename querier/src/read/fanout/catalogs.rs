@@ -38,7 +38,7 @@ pub(super) struct Contact {
 
 impl Ingesters {
     /// Returns true if an ingester has not answered the last request for its catalog.
-    fn is_unreachable(&self, node: NodeId) -> bool {
+    pub(super) fn is_unreachable(&self, node: NodeId) -> bool {
         let contacts = self.contacts.lock();
         contacts.get(&node).is_some_and(|last| last.is_unreachable)
     }

@@ -11,10 +11,10 @@
 //! So does the size limit when it drops a day of their range.
 use std::sync::Arc;
 
-use model::Timestamp;
+use model::{Millis, Timestamp};
 
 use crate::{
-    db::{Tsdb, state::head::dictionary_ids::KnownDictionaries},
+    db::{EXPLICIT_AFTER, Tsdb, state::head::dictionary_ids::KnownDictionaries},
     group::HeadVersion,
 };
 
@@ -32,6 +32,8 @@ pub(super) struct OpenReader {
     pub(super) version: HeadVersion,
     /// See [`Tsdb::dropped_until`].
     pub(super) dropped_until: Timestamp,
+    /// The first slot from which on this process has stored all rows, and has lost none.
+    pub(super) first_kept_slot: Timestamp,
 }
 
 impl Drop for OpenReader {
@@ -40,16 +42,25 @@ impl Drop for OpenReader {
     }
 }
 
+impl Isolation {
+    /// Returns the time from which on the database has every scraped sample that it has ever stored, except for deleted ones.
+    pub fn kept_since(&self) -> Timestamp {
+        self.reader.first_kept_slot + EXPLICIT_AFTER
+    }
+}
+
 impl Tsdb {
     /// Returns the scraped rows that exist now, for the selections of one query.
     pub fn isolate(&self) -> Isolation {
         // The version comes first, so that the dictionary of each visible row is known.
         let version = self.head.readers.lock().open();
+        let lacking_until = self.times.lacking_until().max(self.damage.last_slot());
         Isolation {
             reader: Arc::new(OpenReader {
                 db: self.clone(),
                 version,
                 dropped_until: self.times.dropped_until(),
+                first_kept_slot: lacking_until + Millis::new(1),
             }),
             dictionaries: self.head.dictionary_ids.lock().known(),
         }

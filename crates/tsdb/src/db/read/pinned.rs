@@ -1,6 +1,7 @@
 //! Selections whose groups are summarized first, and read later if the caller needs them.
 mod absences;
 mod content;
+mod copies;
 mod floats;
 mod open_group;
 mod sliding;
@@ -21,7 +22,7 @@ use parking_lot::Mutex;
 use roaring::RoaringBitmap;
 use smallvec::SmallVec;
 
-pub use self::{floats::FloatReader, open_group::OpenGroup};
+pub use self::{copies::Copies, floats::FloatReader, open_group::OpenGroup};
 use super::{
     group::{GroupRead, Needs},
     select::{GroupSelection, ReadView, Selection},

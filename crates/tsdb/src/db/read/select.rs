@@ -27,6 +27,7 @@ use crate::{
     error::{ErrorKind, TsdbError},
     group::{Group, HeadRow},
     index::{ActiveIndex, SeriesRef, matching},
+    recent_rows::RecentRows,
     table::RowRange,
     volume::IndexId,
 };
@@ -78,6 +79,20 @@ impl ReadView {
     /// Returns the rows in the head of `group` that the query sees.
     pub(crate) fn head_of<'g>(&self, group: &'g Group) -> Cow<'g, [HeadRow]> {
         group.rows_at(self.reader.version)
+    }
+
+    /// Returns the [`RecentRows`] of `group`, unless a restart, retention or damage has made them wrong for the slots from `since` on.
+    pub(crate) fn recent_rows<'g>(
+        &self,
+        group: &'g Group,
+        since: Timestamp,
+    ) -> Option<&'g RecentRows> {
+        (self.reader.first_kept_slot <= since).then_some(&group.recent)
+    }
+
+    /// Returns true if the query sees all rows of `group`.
+    pub(crate) fn sees_all_of(&self, group: &Group) -> bool {
+        group.is_unchanged_since(self.reader.version)
     }
 
     /// Returns true if the size limit has begun to drop a part of `range` since the query began.

@@ -3,6 +3,7 @@
 //! | bookkeeper | a missed change would mean |
 //! |---|---|
 //! | running digests | unequal replicas that pass as equal |
+//! | recent rows | the same for scraped groups, or rows that a query does not get from any replica |
 //! | time bounds | samples that queries or retention overlook |
 //! | numbers of the archive | a day that is dropped before it is archived |
 //! | arrivals | pushed samples that a repair does not copy |
@@ -101,7 +102,11 @@ impl Tsdb {
             Change::Scraped { .. } | Change::Pushed { .. } => {}
             Change::Received { groups, hours, .. } => {
                 for (group, slots) in *groups {
-                    self.head.invalidate_digest(*group, slots.end());
+                    if group.is_pushed() {
+                        self.head.invalidate_digest(*group, slots.end());
+                    } else {
+                        self.head.forget_recent_rows(*group, slots.end());
+                    }
                     self.times.extend(slots.start());
                     self.times.extend(slots.end());
                 }
@@ -111,13 +116,16 @@ impl Tsdb {
                     self.times.save_range(&*self.store)?;
                 }
             }
-            Change::Deleted { until } | Change::Trimmed { until } => {
+            Change::Deleted { until } => self.head.invalidate_digests(*until),
+            Change::Trimmed { until } => {
                 self.head.invalidate_digests(*until);
+                self.times.note_lacking(*until);
             }
             // These days stay archived until they are gone, and a full disk must not keep them.
             Change::Dropped { days } => {
                 let end = FamilyKind::Blocks.range(days.end - 1).end();
                 self.head.invalidate_digests(end);
+                self.times.note_lacking(end);
                 return Ok(());
             }
         }

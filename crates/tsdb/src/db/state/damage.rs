@@ -80,6 +80,13 @@ impl Damage {
         !self.state.lock().places.0.is_empty()
     }
 
+    /// Returns the last slot of those rows.
+    pub(crate) fn last_slot(&self) -> Timestamp {
+        let state = self.state.lock();
+        let slots = state.places.0.keys().map(|(_, _, last)| *last);
+        slots.max().unwrap_or(Timestamp::MIN)
+    }
+
     /// Returns the descriptions of the damage that was found since the last call.
     pub(crate) fn take_new(&self) -> Vec<String> {
         std::mem::take(&mut self.state.lock().new)

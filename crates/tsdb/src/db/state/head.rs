@@ -7,7 +7,10 @@ mod running_digests;
 
 use std::{
     collections::BTreeSet,
-    sync::{Arc, atomic::AtomicI64},
+    sync::{
+        Arc,
+        atomic::{AtomicI64, Ordering::SeqCst},
+    },
 };
 
 use foldhash::HashMap;
@@ -23,6 +26,7 @@ use crate::{
     index::ActiveIndex,
     keys::FamilyKind,
     pushed::{Hidden, Page, PushedGroup},
+    recent_rows::RecentRows,
     row::DictionaryId,
 };
 
@@ -46,6 +50,8 @@ pub(crate) struct Head {
     pub(crate) first_sequence: u64,
     /// An upper bound of the times of the pushed samples that are stored, but not part of a running digest.
     pub(crate) undigested_until: AtomicI64,
+    /// An upper bound of the slots of the stored rows of scraped groups that are not in memory.
+    pub(crate) unlisted_until: AtomicI64,
     pub(crate) hidden: Mutex<Hidden>,
     pub(crate) backlog: Mutex<Backlog>,
 }
@@ -68,6 +74,7 @@ impl Head {
             flush_queue: Mutex::default(),
             rows_per_segment,
             undigested_until: AtomicI64::new(i64::MIN),
+            unlisted_until: AtomicI64::new(i64::MIN),
             hidden: Mutex::default(),
             backlog: Mutex::default(),
         }
@@ -85,7 +92,9 @@ impl Head {
         }
         let new = || {
             let dictionary = self.dictionary_ids.lock().allocate();
-            let group = Group::new(key, dictionary, self.rows_per_segment);
+            let mut group = Group::new(key, dictionary, self.rows_per_segment);
+            let stored_until = self.unlisted_until.load(SeqCst);
+            group.recent = RecentRows::after(Timestamp::from_millis(stored_until));
             Arc::new(Mutex::new(group))
         };
         self.groups.write().entry(key).or_insert_with(new).clone()
@@ -207,6 +216,7 @@ impl Head {
         });
         group.dictionaries.shrink_to_fit();
         if group.dictionaries.is_empty() {
+            (self.unlisted_until).fetch_max(group.recent.last_slot().as_millis(), SeqCst);
             group.evicted = true;
             groups.remove(&key);
         }
@@ -223,6 +233,17 @@ impl Head {
             for page in &mut group.lock().pages {
                 page.dictionary.forget_day(day);
             }
+        }
+    }
+
+    /// Records that rows of the scraped group `key` up to `slot` are about to be stored past the head.
+    pub(super) fn forget_recent_rows(&self, key: GroupKey, slot: Timestamp) {
+        // Under this lock, the group is neither created nor evicted.
+        let groups = self.groups.read();
+        if let Some(group) = groups.get(&key) {
+            group.lock().recent.forget_until(slot);
+        } else {
+            self.unlisted_until.fetch_max(slot.as_millis(), SeqCst);
         }
     }
 

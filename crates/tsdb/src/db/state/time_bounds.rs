@@ -40,6 +40,8 @@ pub(crate) struct TimeBounds {
     inactive_until: AtomicI64,
     /// See [`super::Tsdb::dropped_until`].
     pub(crate) dropped_until: AtomicI64,
+    /// Rows with slots up to this time may have been removed, or lost in a crash.
+    lacking_until: AtomicI64,
     /// See [`Self::first_kept`].
     first_kept: AtomicI64,
     /// See [`super::horizon::Horizon::writable_since`].
@@ -64,6 +66,7 @@ impl TimeBounds {
             active_since: AtomicI64::new(i64::MAX),
             inactive_until: AtomicI64::new(i64::MIN),
             dropped_until: AtomicI64::new(dropped_until),
+            lacking_until: AtomicI64::new(i64::MIN),
             first_kept: AtomicI64::new(i64::MIN),
             writable_since: AtomicI64::new(i64::MAX),
             saving: Mutex::default(),
@@ -124,6 +127,15 @@ impl TimeBounds {
 
     pub(crate) fn dropped_until(&self) -> Timestamp {
         Timestamp::from_millis(self.dropped_until.load(Relaxed))
+    }
+
+    /// Records that rows with slots up to `slot` may be gone.
+    pub(crate) fn note_lacking(&self, slot: Timestamp) {
+        self.lacking_until.fetch_max(slot.as_millis(), SeqCst);
+    }
+
+    pub(crate) fn lacking_until(&self) -> Timestamp {
+        Timestamp::from_millis(self.lacking_until.load(SeqCst))
     }
 
     /// Returns the start of the first day that retention by time keeps.

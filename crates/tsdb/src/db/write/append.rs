@@ -11,6 +11,7 @@ use crate::{
     error::TsdbError,
     group::{Group, HeadRow, Placement},
     keys::{DATA, FamilyKind, Key},
+    recent_rows::Origin,
     record,
     row::{DictionaryId, Ordinal, PackedRow, RowValues},
 };
@@ -128,7 +129,7 @@ impl Tsdb {
         header: RowHeader,
         values: &RowValues,
     ) -> Result<AppendOutcome, TsdbError> {
-        self.append_packed(group, header, PackedRow::pack(values))
+        self.append_packed(group, header, PackedRow::pack(values), Origin::Original)
     }
 
     pub(crate) fn append_packed(
@@ -136,8 +137,9 @@ impl Tsdb {
         group: GroupKey,
         header: RowHeader,
         values: PackedRow,
+        origin: Origin,
     ) -> Result<AppendOutcome, TsdbError> {
-        self.with_group(group, |group| self.append_to(group, header, values))
+        self.with_group(group, |group| self.append_to(group, header, values, origin))
     }
 
     /// Calls `f` with the group `key` under its lock. Creates the group if it is not in memory.
@@ -175,6 +177,7 @@ impl Tsdb {
         group: &mut Group,
         header: RowHeader,
         values: PackedRow,
+        origin: Origin,
     ) -> Result<AppendOutcome, TsdbError> {
         self.leave_future(group, &header)?;
         let mut batch = Batch::new();
@@ -191,7 +194,7 @@ impl Tsdb {
         let outcome = self.commit(&Change::Scraped { header, oldest }, batch, |batch| {
             self.families.write(batch)?;
             is_written = true;
-            Ok(self.insert_row(group, staged))
+            Ok(self.insert_row(group, staged, origin))
         });
         if !is_written {
             self.head.generations.lock().remove(generation, 1);
@@ -271,7 +274,7 @@ impl Tsdb {
     }
 
     /// Inserts a row into the head after its record was written.
-    fn insert_row(&self, group: &mut Group, staged: StagedRow) -> AppendOutcome {
+    fn insert_row(&self, group: &mut Group, staged: StagedRow, origin: Origin) -> AppendOutcome {
         let StagedRow {
             mut row,
             replaces,
@@ -298,7 +301,7 @@ impl Tsdb {
             group.rows[index].replaced = has_readers.then(|| Arc::new(replaced));
             return AppendOutcome::Replaced;
         }
-        group.push(row);
+        group.push(row, origin);
         if group.rows.len() == group.flush_threshold {
             self.head.flush_queue.lock().push(group.key);
         }

@@ -21,6 +21,7 @@ use crate::{
     error::TsdbError,
     group::{Group, HeadRow},
     keys::{DATA, FamilyKind, GroupKeyRange, KeyParts},
+    recent_rows::{Origin, RecentRows},
     record,
     row::{DictionaryId, Ordinal, PackedRow, RowValues},
 };
@@ -294,6 +295,7 @@ impl LoadedGroup {
         }
         drop(index);
         group.last_slot = self.flushed.into_values().max();
+        group.recent = RecentRows::after(group.last_slot.unwrap_or(Timestamp::MIN));
         for mut row in self.rows.into_values() {
             let id = row.values.dictionary();
             let n_series = group.dictionary(id).map_or(0, Dictionary::len);
@@ -302,7 +304,7 @@ impl LoadedGroup {
                 row.values = truncated(&row.values, n_series);
             }
             db.head.generations.lock().load(row.generation, 1);
-            group.push(row);
+            group.push(row, Origin::Original);
         }
         if group.rows.len() >= group.flush_threshold {
             db.head.flush_queue.lock().push(key);

@@ -12,6 +12,7 @@ use crate::{
     db::Tsdb,
     error::TsdbError,
     group::{Group, HeadRow},
+    recent_rows::Origin,
     row::{PackedRow, RowValues},
 };
 
@@ -64,11 +65,12 @@ impl RelayGroup {
         let values = PackedRow::pack(values);
         // `Group::define` needs the last row to detect that most of the dictionary is unused.
         group.rows.clear();
-        group.push(HeadRow::new(header, 0, values.clone()));
+        group.push(HeadRow::new(header, 0, values.clone()), Origin::Original);
         Ok(OutgoingRow {
             group: Arc::clone(&self.group),
             header,
             values,
+            is_stored: false,
         })
     }
 }

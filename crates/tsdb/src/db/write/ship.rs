@@ -7,11 +7,13 @@ use std::sync::Arc;
 use model::{GroupKey, Labels, RowHeader, Timestamp};
 use parking_lot::Mutex;
 
+use super::append::AppendOutcome;
 use crate::{
     db::Tsdb,
     dictionary,
     error::TsdbError,
     group::Group,
+    recent_rows::Origin,
     record,
     row::{DictionaryId, Ordinal, PackedRow, RowValues},
 };
@@ -23,6 +25,7 @@ pub struct OutgoingRow {
     pub(crate) group: Arc<Mutex<Group>>,
     pub(crate) header: RowHeader,
     pub(crate) values: PackedRow,
+    pub(crate) is_stored: bool,
 }
 
 /// A row as one receiver needs it.
@@ -36,6 +39,8 @@ pub struct EncodedRow {
     pub new_ordinals: Vec<u32>,
     /// Their labels, as a chunk of a dictionary. Empty if there are none.
     pub new_labels: Vec<u8>,
+    /// Whether the sender has stored the row. A relay has not.
+    pub is_stored: bool,
 }
 
 /// The series of one group whose labels were sent to one receiver.
@@ -93,6 +98,7 @@ impl OutgoingRow {
             record: record::encode(&self.header, values),
             new_ordinals,
             new_labels,
+            is_stored: self.is_stored,
         })
     }
 }
@@ -109,11 +115,12 @@ impl Tsdb {
         values: &RowValues,
     ) -> Result<OutgoingRow, TsdbError> {
         let values = PackedRow::pack(values);
-        self.append_packed(group, header, values.clone())?;
+        let outcome = self.append_packed(group, header, values.clone(), Origin::Original)?;
         Ok(OutgoingRow {
             group: self.head.group_or_new(group),
             header,
             values,
+            is_stored: outcome != AppendOutcome::Ignored,
         })
     }
 
@@ -159,7 +166,12 @@ impl Tsdb {
         let ours = received.translate(theirs);
         let ours = ours.ok_or(TsdbError::ReplacedDictionary { group, dictionary })?;
         let n_samples = ours.len();
-        self.append_packed(group, header, ours)?;
+        let origin = if row.is_stored {
+            Origin::Copy
+        } else {
+            Origin::Original
+        };
+        self.append_packed(group, header, ours, origin)?;
         Ok(n_samples)
     }
 }

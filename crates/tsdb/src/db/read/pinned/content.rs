@@ -75,6 +75,9 @@ impl PinnedSelection {
         group: &PinnedGroup,
         reader: &StoreReader<'_>,
     ) -> Result<Vec<RowRun>, TsdbError> {
+        if let Some(runs) = self.recent_row_runs(group) {
+            return Ok(runs);
+        }
         loop {
             let n_dropped = self.db.families.n_dropped();
             let (runs, is_whole) = self.listed_row_runs(key, group, reader)?;
@@ -85,6 +88,22 @@ impl PinnedSelection {
         }
     }
 
+    /// Returns the slots of the rows that may have a sample in the range.
+    fn slots(&self) -> TimeRange {
+        TimeRange::between(
+            self.range.start() - EXPLICIT_AFTER,
+            self.range.end() + EXPLICIT_BEFORE,
+        )
+    }
+
+    /// Like [`Self::row_runs`], if the group has kept track of these rows, and one of them is in the range.
+    fn recent_row_runs(&self, group: &PinnedGroup) -> Option<Vec<RowRun>> {
+        let (head, slots) = (group.head.as_ref()?.lock(), self.slots());
+        self.view.sees_all_of(&head).then_some(())?;
+        let runs = (self.view.recent_rows(&head, slots.start())?).runs(slots, self.range)?;
+        runs.iter().any(|run| run.is_in_range).then_some(runs)
+    }
+
     /// Like [`Self::row_runs`]. Also returns whether all blocks that were needed could be read.
     fn listed_row_runs(
         &self,
@@ -92,11 +111,7 @@ impl PinnedSelection {
         group: &PinnedGroup,
         reader: &StoreReader<'_>,
     ) -> Result<(Vec<RowRun>, bool), TsdbError> {
-        let range = self.range;
-        let slots = TimeRange::between(
-            range.start() - EXPLICIT_AFTER,
-            range.end() + EXPLICIT_BEFORE,
-        );
+        let (range, slots) = (self.range, self.slots());
         let times = range.union(TimeRange::at(slots.start()));
         let cursor = reader.cursor(key, RowRange::Times(times));
         let (mut sources, mut reaches) = (SmallVec::<[Source; 4]>::new(), false);

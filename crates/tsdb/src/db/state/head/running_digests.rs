@@ -20,11 +20,8 @@ impl Head {
         self.undigested_until.fetch_max(until.as_millis(), SeqCst);
     }
 
-    /// Invalidates the digests of one group up to `until`. A scraped group has none.
+    /// Invalidates the digests of one pushed group up to `until`.
     pub(in crate::db::state) fn invalidate_digest(&self, key: GroupKey, until: Timestamp) {
-        if !key.is_pushed() {
-            return;
-        }
         // This comes first, so that it applies to a group that is created meanwhile.
         self.note_undigested(until);
         if let Some(group) = self.pushed_group(key) {
