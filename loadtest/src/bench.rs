@@ -33,6 +33,7 @@ mod server;
 mod system;
 mod teams;
 mod upkeep;
+mod victoria;
 mod why;
 mod wide;
 

@@ -2,6 +2,7 @@
 use std::{fs, path::Path};
 
 use anyhow::Context as _;
+use futures::future::try_join_all;
 use harness::{Cluster, Process};
 
 /// The processes of a running system.
@@ -10,12 +11,14 @@ use harness::{Cluster, Process};
 pub(crate) enum Processes {
     Single(Process),
     Cluster(Box<Cluster>),
+    /// The programs of a peer.
+    Several(Vec<Process>),
 }
 
 impl Processes {
     pub(crate) fn cluster(&self) -> Option<&Cluster> {
         match self {
-            Self::Single(_) => None,
+            Self::Single(_) | Self::Several(_) => None,
             Self::Cluster(cluster) => Some(cluster),
         }
     }
@@ -24,6 +27,18 @@ impl Processes {
         match self {
             Self::Single(process) => Ok(vec![process.pid()]),
             Self::Cluster(cluster) => cluster.pids(),
+            Self::Several(all) => Ok(all.iter().map(Process::pid).collect()),
+        }
+    }
+
+    /// Ends all processes in an orderly way.
+    pub(crate) async fn stop(self) -> anyhow::Result<()> {
+        match self {
+            Self::Single(process) => process.stop().await,
+            Self::Cluster(cluster) => cluster.stop().await,
+            Self::Several(all) => try_join_all(all.into_iter().map(Process::stop))
+                .await
+                .map(drop),
         }
     }
 }

@@ -5,6 +5,7 @@
 //! With `--age`, the cluster has a history: see [`aged`].
 mod aged;
 mod cluster;
+mod contender;
 mod equality;
 mod exporters;
 mod grafana;
@@ -17,10 +18,12 @@ mod workload;
 
 use std::{num::NonZeroU32, path::PathBuf};
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use model::Millis;
 
-use self::{cluster::Cluster, server::Exporters, trial::Trial, workload::Workload};
+use self::{
+    cluster::Cluster, contender::Contender, server::Exporters, trial::Trial, workload::Workload,
+};
 use super::{
     report,
     server::Server,
@@ -33,12 +36,16 @@ use crate::{duration, print_line};
 enum Setup {
     /// `prometheus` in the PATH.
     Prometheus,
+    /// Two of them, only without --age.
+    PrometheusPair,
     /// `pleiades all`.
     Pleiades,
     /// Three discoverers, three ingesters with two copies, a querier and a ruler.
     Cluster,
-    /// `victoria-metrics` in the PATH, only with --age. It evaluates no rules.
+    /// `victoria-metrics` and `vmalert` in the PATH. With --age, it neither scrapes nor evaluates rules.
     VictoriaMetrics,
+    /// Three of `vmstorage` with two copies, `vminsert`, `vmselect`, `vmagent` and `vmalert` in the PATH, only without --age.
+    VictoriaCluster,
 }
 
 /// Arguments of `bench kubernetes`.
@@ -110,30 +117,7 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
         Some(checkout) => Workload::of_kube_prometheus(checkout)?,
         None => Workload::load(&args.rules, &args.dashboards)?,
     };
-    let mut systems = Vec::new();
-    for setup in &args.systems {
-        let find = |system| Installation::find(system, args.pleiades.as_deref());
-        systems.push(match setup {
-            Setup::Prometheus => Server::Single(find(System::Prometheus).await?),
-            Setup::Pleiades => Server::Single(find(System::Pleiades).await?),
-            Setup::Cluster => Server::Cluster(find(System::Pleiades).await?),
-            Setup::VictoriaMetrics => {
-                ensure!(
-                    args.aged.age.is_some(),
-                    "victoria-metrics needs --age, because it cannot record the series that dashboards read"
-                );
-                Server::Single(find(System::VictoriaMetrics).await?)
-            }
-        });
-    }
-    if let Some(binary) = &args.baseline {
-        let baseline = Installation::find(System::Pleiades, Some(binary)).await?;
-        systems.extend(args.systems.iter().filter_map(|setup| match setup {
-            Setup::Pleiades => Some(Server::Single(baseline.clone())),
-            Setup::Cluster => Some(Server::Cluster(baseline.clone())),
-            Setup::Prometheus | Setup::VictoriaMetrics => None,
-        }));
-    }
+    let contenders = find_contenders(&args).await?;
     let cluster = Cluster {
         n_nodes: args.nodes.get() + args.unscraped_nodes,
         n_scraped_nodes: args.nodes.get(),
@@ -151,16 +135,61 @@ pub(super) async fn run(args: Args) -> anyhow::Result<()> {
     };
     if let Some(age) = args.aged.age {
         let pleiades = Installation::find(System::Pleiades, args.pleiades.as_deref()).await?;
-        return aged::run(age, &args.aged, &trial, &systems, &pleiades, work.path()).await;
+        let server = |contender| match contender {
+            Contender::Server(server) => Ok(server),
+            other => bail!("--age cannot give a history to the {other}"),
+        };
+        let servers = (contenders.into_iter().map(server)).collect::<anyhow::Result<Vec<_>>>()?;
+        return aged::run(age, &args.aged, &trial, &servers, &pleiades, work.path()).await;
     }
-    let costs = trial.run(&systems, work.path()).await?;
-    print_line(&report::table(&systems, &costs).to_string());
+    let costs = trial.run(&contenders, work.path()).await?;
+    print_line(&report::table(&contenders, &costs).to_string());
+
+    let servers = contenders
+        .into_iter()
+        .filter_map(|contender| match contender {
+            Contender::Server(server) => Some(server),
+            Contender::Pair(installed) => Some(Server::Single(installed)),
+            Contender::Victoria(_) | Contender::VictoriaCluster => None,
+        });
+    let servers = Vec::from_iter(servers);
     let (prometheus, pleiades): (Vec<_>, Vec<_>) =
-        (systems.iter()).partition(|server| server.system() == System::Prometheus);
+        (servers.iter()).partition(|server| server.system() == System::Prometheus);
     match prometheus.first() {
         Some(prometheus) if !pleiades.is_empty() => {
             equality::check(prometheus, &pleiades, &workload, work.path()).await
         }
         _ => Ok(()),
     }
+}
+
+/// Returns the columns of the benchmark.
+async fn find_contenders(args: &Args) -> anyhow::Result<Vec<Contender>> {
+    let find = |system| Installation::find(system, args.pleiades.as_deref());
+    let single = |installed| Contender::Server(Server::Single(installed));
+    let cluster = |installed| Contender::Server(Server::Cluster(installed));
+    let mut all = Vec::new();
+    for setup in &args.systems {
+        all.push(match setup {
+            Setup::Prometheus => single(find(System::Prometheus).await?),
+            Setup::PrometheusPair => Contender::Pair(find(System::Prometheus).await?),
+            Setup::Pleiades => single(find(System::Pleiades).await?),
+            Setup::Cluster => cluster(find(System::Pleiades).await?),
+            Setup::VictoriaMetrics if args.aged.age.is_some() => {
+                single(find(System::VictoriaMetrics).await?)
+            }
+            Setup::VictoriaMetrics => Contender::Victoria(find(System::VictoriaMetrics).await?),
+            Setup::VictoriaCluster => Contender::VictoriaCluster,
+        });
+    }
+
+    if let Some(binary) = &args.baseline {
+        let baseline = Installation::find(System::Pleiades, Some(binary)).await?;
+        all.extend(args.systems.iter().filter_map(|setup| match setup {
+            Setup::Pleiades => Some(single(baseline.clone())),
+            Setup::Cluster => Some(cluster(baseline.clone())),
+            _ => None,
+        }));
+    }
+    Ok(all)
 }

@@ -208,10 +208,7 @@ impl Receiver {
 
     /// Stops the system and returns its data directory.
     pub(super) async fn stop(self) -> anyhow::Result<PathBuf> {
-        match self.processes {
-            Processes::Single(process) => process.stop().await?,
-            Processes::Cluster(cluster) => cluster.stop().await?,
-        }
+        self.processes.stop().await?;
         Ok(self.data)
     }
 }

@@ -1,6 +1,6 @@
 //! The systems to compare: finds their binaries and versions, and starts them.
 use std::{
-    fmt, io,
+    env, fmt, io,
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -151,8 +151,12 @@ impl Installation {
     }
 }
 
-/// Returns the version of the distribution's package, for binaries that do not report their version.
+/// Returns the version of the distribution's package, for binaries that do not report their version. Another binary may come first in the PATH.
 async fn package_version(system: System) -> Option<String> {
+    let path = env::var_os("PATH")?;
+    let first = env::split_paths(&path).find(|folder| folder.join(system.to_string()).exists())?;
+    (first.canonicalize().ok()? == Path::new("/usr/bin")).then_some(())?;
+
     let mut query = Command::new("dpkg-query");
     query.args(["-W", "-f=${Version}", &system.to_string()]);
     let output = query.output().await.ok()?;

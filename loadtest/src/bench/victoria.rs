@@ -1,86 +1,141 @@
-//! The same workload in a cluster of VictoriaMetrics with two copies, without TLS.
-use std::path::Path;
+//! Starts the programs of VictoriaMetrics that together scrape, store and evaluate rules. They talk without TLS.
+use std::{
+    net::SocketAddr,
+    path::{Path, PathBuf},
+    time::Duration,
+};
 
 use harness::{Api, Process, command, free_address};
 
-use super::{
-    Workload,
-    meter::{Meter, System},
-};
+/// The flags with which VictoriaMetrics scrapes what Prometheus would: it ignores the sections about rules, and takes large pages.
+const SCRAPING: [&str; 3] = [
+    "-promscrape.config=prometheus.yml",
+    "-promscrape.config.strictParse=false",
+    "-promscrape.maxScrapeSize=256MB",
+];
+/// Lets a query count the two copies of a sample once.
+const DEDUPLICATION: &str = "-dedup.minScrapeInterval=1ms";
 
-/// A running cluster, whose processes are killed on drop.
-pub(super) struct VictoriaMetrics {
-    pub(super) system: System,
-    _processes: Vec<Process>,
+/// The programs of one installation.
+pub(super) struct Programs<'p> {
+    /// The directory of the binaries. The empty path stands for the PATH.
+    binaries: PathBuf,
+    /// The directory of `prometheus.yml`, the data and the logs.
+    folder: &'p Path,
+    /// Further flags of each program.
+    flags: &'p [&'p str],
+    /// The address of vmalert, if it runs. The API passes requests for rules on to it.
+    ruler: SocketAddr,
+    /// They are killed on drop.
+    pub(super) processes: Vec<Process>,
 }
 
-/// Starts `n` storage nodes with the programs in the directory `binaries`.
-pub(super) fn start(
-    binaries: &Path,
-    workload: &Workload,
-    n: usize,
-) -> anyhow::Result<VictoriaMetrics> {
-    let dir = workload.configure(&format!("victoria-metrics-{n}"), "")?;
-    let mut processes = Vec::new();
-    let mut start = |program: &str, flags: &[&str]| {
-        let (address, mut command) = (
-            free_address(),
-            command(binaries.canonicalize()?.join(program)),
-        );
-        command
-            .current_dir(&dir)
-            .args([
-                &format!("-httpListenAddr={address}"),
-                "-memory.allowedBytes=256MB",
-            ])
-            .args(flags);
-        processes.push(Process::start(
-            &mut command,
-            &dir.join(format!("{program}-{}.log", processes.len())),
-        )?);
-        anyhow::Ok(address)
-    };
+/// The URLs below which an installation has the API of Prometheus.
+pub(super) struct Urls {
+    read: String,
+    write: String,
+}
 
-    let [inserts, selects] =
-        [(); 2].map(|()| Vec::from_iter((0..n).map(|_| free_address().to_string())));
-    for (number, (insert, select)) in inserts.iter().zip(&selects).enumerate() {
-        start(
-            "vmstorage",
-            &[
+impl Urls {
+    pub(super) fn api(&self) -> Api {
+        Api::from_url(&self.read)
+    }
+}
+
+impl<'p> Programs<'p> {
+    pub(super) fn new(binaries: PathBuf, folder: &'p Path, flags: &'p [&'p str]) -> Self {
+        Self {
+            binaries,
+            folder,
+            flags,
+            ruler: free_address(),
+            processes: Vec::new(),
+        }
+    }
+
+    /// Starts the single-node version.
+    pub(super) fn start_single(&mut self) -> anyhow::Result<Urls> {
+        let (address, ruler) = (free_address(), self.ruler_flag());
+        self.start(
+            "victoria-metrics",
+            address,
+            &[&SCRAPING[..], &[&ruler]].concat(),
+        )?;
+        Ok(Urls {
+            read: format!("http://{address}"),
+            write: format!("http://{address}"),
+        })
+    }
+
+    /// Starts `n` storage nodes with two copies, and one each of vmagent, vminsert and vmselect, which gets `query_flags`.
+    pub(super) fn start_cluster(&mut self, n: usize, query_flags: &[&str]) -> anyhow::Result<Urls> {
+        let [inserts, selects] =
+            [(); 2].map(|()| Vec::from_iter((0..n).map(|_| free_address().to_string())));
+        for (number, (insert, select)) in inserts.iter().zip(&selects).enumerate() {
+            let flags: [&str; _] = [
                 &format!("-storageDataPath={number}"),
                 &format!("-vminsertAddr={insert}"),
                 &format!("-vmselectAddr={select}"),
-            ],
-        )?;
-    }
-    let insert = start(
-        "vminsert",
-        &[
-            &format!("-storageNode={}", inserts.join(",")),
-            "-replicationFactor=2",
-        ],
-    )?;
-    let select = start(
-        "vmselect",
-        &[
-            &format!("-storageNode={}", selects.join(",")),
-            "-dedup.minScrapeInterval=1ms",
-            "-search.disableCache",
-        ],
-    )?;
-    start(
-        "vmagent",
-        &[
-            "-promscrape.config=prometheus.yml",
-            &format!("-remoteWrite.url=http://{insert}/insert/0/prometheus/api/v1/write"),
-        ],
-    )?;
+            ];
+            self.start("vmstorage", free_address(), &flags)?;
+        }
 
-    Ok(VictoriaMetrics {
-        system: System {
-            meter: Meter(processes.iter().map(Process::pid).collect()),
-            api: Api::from_url(&format!("http://{select}/select/0/prometheus")),
-        },
-        _processes: processes,
-    })
+        let nodes = |addresses: &[String]| format!("-storageNode={}", addresses.join(","));
+        let (insert, select) = (free_address(), free_address());
+        self.start(
+            "vminsert",
+            insert,
+            &[&nodes(&inserts), "-replicationFactor=2"],
+        )?;
+        let flags = [&nodes(&selects), &self.ruler_flag(), DEDUPLICATION];
+        self.start("vmselect", select, &[&flags, query_flags].concat())?;
+
+        let urls = Urls {
+            read: format!("http://{select}/select/0/prometheus"),
+            write: format!("http://{insert}/insert/0/prometheus"),
+        };
+        let receiver = format!("-remoteWrite.url={}/api/v1/write", urls.write);
+        self.start(
+            "vmagent",
+            free_address(),
+            &[&SCRAPING[..], &[&receiver]].concat(),
+        )?;
+        Ok(urls)
+    }
+
+    /// Starts vmalert, which evaluates `rule_files` every `interval`.
+    pub(super) fn start_ruler(
+        &mut self,
+        urls: &Urls,
+        rule_files: &[PathBuf],
+        interval: Duration,
+    ) -> anyhow::Result<()> {
+        let files = Vec::from_iter(rule_files.iter().map(|file| file.to_string_lossy()));
+        let flags = [
+            &format!("-rule={}", files.join(",")),
+            &format!("-evaluationInterval={}ms", interval.as_millis()),
+            &format!("-datasource.url={}", urls.read),
+            &format!("-remoteWrite.url={}", urls.write),
+            "-notifier.blackhole",
+        ];
+        self.start("vmalert", self.ruler, &flags)
+    }
+
+    fn ruler_flag(&self) -> String {
+        format!("-vmalert.proxyURL=http://{}", self.ruler)
+    }
+
+    fn start(&mut self, program: &str, address: SocketAddr, flags: &[&str]) -> anyhow::Result<()> {
+        let mut command = command(self.binaries.join(program));
+        command
+            .current_dir(self.folder)
+            .arg(format!("-httpListenAddr={address}"))
+            .args(self.flags)
+            .args(flags);
+        let log = self
+            .folder
+            .join(format!("{program}-{}.log", self.processes.len()));
+        self.processes.push(Process::start(&mut command, &log)?);
+        Ok(())
+    }
 }

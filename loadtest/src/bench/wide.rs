@@ -1,7 +1,6 @@
 //! Measures how the costs of one workload grow with the number of ingesters: real processes with TLS and two copies.
 pub(super) mod growth;
 mod meter;
-mod victoria;
 
 use std::{
     fs,
@@ -11,7 +10,7 @@ use std::{
 
 use axum::{Router, body::Bytes};
 use futures::future::OptionFuture;
-use harness::{Cluster, Query, command, equal, free_address};
+use harness::{Cluster, Process, Query, command, equal, free_address};
 use model::Millis;
 use tokio::{
     net::TcpListener,
@@ -19,7 +18,7 @@ use tokio::{
 };
 
 use self::meter::{Meter, System, query_millis};
-use super::scraper::scrape_config;
+use super::{scraper::scrape_config, victoria::Programs};
 use crate::{
     fleet_process::FleetProcess,
     now, pleiades_binary, print_line,
@@ -159,9 +158,9 @@ async fn measure(args: &Args, workload: &Workload, n: usize) -> anyhow::Result<C
     costs.extend([("start, s", seconds), ("start, MB written", megabytes)]);
 
     let victoria = (args.victoria_metrics.as_deref())
-        .map(|binaries| victoria::start(binaries, workload, n))
+        .map(|binaries| start_victoria(binaries, workload, n))
         .transpose()?;
-    let peer = victoria.as_ref().map(|victoria| &victoria.system);
+    let peer = victoria.as_ref().map(|(system, _)| system);
     sleep(SETTLING).await;
     let names = [
         "all roles, millicores",
@@ -265,4 +264,23 @@ async fn pod_query(cluster: &Cluster, peer: Option<&System>) -> anyhow::Result<V
         equal(api.value(text).await?, 1.0)?;
     }
     query_millis(&systems, || Query::instant(text, now().as_seconds())).await
+}
+
+/// Starts a cluster of VictoriaMetrics with `n` storage nodes, from the programs in the directory `binaries`.
+fn start_victoria(
+    binaries: &Path,
+    workload: &Workload,
+    n: usize,
+) -> anyhow::Result<(System, Vec<Process>)> {
+    let folder = workload.configure(&format!("victoria-metrics-{n}"), "")?;
+    let mut programs = Programs::new(
+        binaries.canonicalize()?,
+        &folder,
+        &["-memory.allowedBytes=256MB"],
+    );
+    let system = System {
+        api: programs.start_cluster(n, &["-search.disableCache"])?.api(),
+        meter: Meter(programs.processes.iter().map(Process::pid).collect()),
+    };
+    Ok((system, programs.processes))
 }

@@ -103,6 +103,7 @@ impl System {
         how: Restart,
     ) -> anyhow::Result<Self> {
         match self.processes {
+            Processes::Several(_) => anyhow::bail!("the twin starts no system of several programs"),
             Processes::Cluster(cluster) => {
                 let member = member.context("no member is named")?;
                 let command = if how.is_graceful { "stop" } else { "kill" };
@@ -203,8 +204,8 @@ impl System {
 
     pub(super) async fn stop(self) -> anyhow::Result<()> {
         match self.processes {
-            Processes::Cluster(cluster) => cluster.stop().await,
             Processes::Single(process) => process.kill().await,
+            others => others.stop().await,
         }
     }
 }

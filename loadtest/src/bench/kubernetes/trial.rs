@@ -12,6 +12,7 @@ use serde_json::Value;
 
 use super::{
     cluster::Cluster,
+    contender::Contender,
     grafana::{Cache, load},
     report::Costs,
     server::{Exporters, n_targets},
@@ -53,16 +54,17 @@ pub(super) struct Trial<'t> {
 }
 
 impl Trial<'_> {
-    /// Returns the costs of each of `servers`.
-    pub(super) async fn run(&self, servers: &[Server], work: &Path) -> anyhow::Result<Vec<Costs>> {
+    /// Returns the costs of each of `contenders`.
+    pub(super) async fn run(
+        &self,
+        contenders: &[Contender],
+        work: &Path,
+    ) -> anyhow::Result<Vec<Costs>> {
         let mut systems = Vec::new();
-        for server in servers {
+        for contender in contenders {
             let folder = tempfile::tempdir_in(work)?.keep();
-            let config = self
-                .exporters
-                .config(self.interval.into(), &self.workload.write_rules(&folder)?);
-            let system = systems.push_mut(start(server, &folder, &config.to_string()).await?);
-            print_line(&format!("{server} at {} …", system.client.url()));
+            let system = systems.push_mut(contender.start(self, &folder).await?);
+            print_line(&format!("{contender} at {} …", system.client.url()));
         }
         self.measure(&systems).await
     }
@@ -168,9 +170,15 @@ async fn rule_millis(client: &Api) -> anyhow::Result<f64> {
             rule["lastError"]
         );
     }
-    let seconds = groups
-        .iter()
-        .filter_map(|group| group["evaluationTime"].as_f64());
+    // vmalert has no time for a group.
+    let of_group = |group: &Value| {
+        let rules = group["rules"].as_array().into_iter().flatten();
+        let of_rules = rules.filter_map(|rule| rule["evaluationTime"].as_f64());
+        group["evaluationTime"]
+            .as_f64()
+            .unwrap_or_else(|| of_rules.sum())
+    };
+    let seconds = groups.iter().map(of_group);
     Ok(seconds.fold(0.0, |sum, one| sum + one) * 1e3)
 }
 
