@@ -264,6 +264,8 @@ ONLY_IN_MODEL = {
     *("only-scraper-owes", "ack-unknown", "ack-passed", "ack-any-version", "offer-to-replicas", "skip-the-dead", "skip-uncovered"),
     *("answer-unsynced", "answer-any-version", "keep-answers", "forget-unconfirmed", "late-transfer", "leave-with-ends", "leave-with-debts"),
     *("hourly-version", "unsynced-version"),
+    # The tests of `crates/tsdb/src/db/tests/copies.rs` have these cases.
+    *("leave-to-relays", "leave-to-restarted", "leave-to-trimmed"),
 }
 MUTATIONS = OF_PROTOCOL | OF_RULER | OF_ARCHIVE | OF_DISK | OF_NETWORK | OF_SENDING | OF_MACHINES | OF_EXEMPLARS | OF_QUERIES
 

@@ -7,7 +7,6 @@ use harness::{Cluster, Process};
 
 /// The processes of a running system.
 #[derive(Debug)]
-#[expect(clippy::large_enum_variant, reason = "only a few systems run")]
 pub(crate) enum Processes {
     Single(Process),
     Cluster(Box<Cluster>),

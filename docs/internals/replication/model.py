@@ -1224,6 +1224,8 @@ class Cluster:
             for member in self.members.values():
                 if member.down_until == self.now:
                     member.start(self.now)
+                    # A random query would rarely come before the repair.
+                    self.check_left_targets([m for m in self.members.values() if self.is_running(m)], self.now - 2 * INTERVAL)
             for member in list(self.members.values()):
                 self.copy_history(member)
                 if self.is_running(member) and self.is_old_copy(member):
