@@ -22,12 +22,16 @@ pub(super) fn sentences(
     let clues = Vec::from_iter(search.clues.all.iter().filter(is_news));
     let cause = search.causes.first();
 
-    let mut moves = labeled_move(server, question, &clues, cause)?;
-    if cause.is_none() && moves.is_none() && !clues.is_empty() {
+    let place = place(&search.clues, cause);
+    let mut related = labeled_move(server, question, &clues, cause)?
+        .map(|sum| format!("On {place} together, {sum}."));
+    if cause.is_none() && related.is_none() && !clues.is_empty() {
         let texts = Vec::from_iter(clues.iter().take(MAX_NAMED).map(|clue| mean_move(clue)));
-        moves = Some(format!("on average, {}", texts.join(", and ")));
+        related = Some(format!(
+            "On average over {place}, {}.",
+            texts.join(", and ")
+        ));
     }
-    let related = moves.map(|moves| format!("On {}, {moves}.", place(&search.clues, cause)));
     Ok(Vec::from_iter(
         cause.map(explanation).into_iter().chain(related),
     ))
@@ -69,13 +73,13 @@ fn mean_move(clue: &Clue) -> String {
     format!("{} {}", clue.quantity, change(clue.before, clue.during))
 }
 
-/// `after` is a mean over a time that may be longer than the change, so the quantity has gone at least that far.
+/// `after` is a mean over the marked time, which may be longer than the change, or have several.
 fn change(before: f64, after: f64) -> String {
     let [from, to] = [before, after].map(sentences::number);
     match after {
-        _ if after > before => format!("rose from {from} to {to} or more"),
+        _ if after > before => format!("rose from {from} to a mean of about {to}"),
         0.0 => format!("fell from {from} to 0"),
-        _ => format!("fell from {from} to {to} or less"),
+        _ => format!("fell from {from} to a mean of about {to}"),
     }
 }
 

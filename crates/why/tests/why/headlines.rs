@@ -109,7 +109,7 @@ fn labels_go_before_the_value() {
         })
     };
     let text = searched(by_a_dependency, "sum by (job) (bad)");
-    let start = r#"On the targets of the alert, waiting rose from 60 to 6k or more for peer="db"."#;
+    let start = r#"On the targets of the alert together, waiting rose from 60 to a mean of about 6k for peer="db"."#;
     assert!(text.starts_with(start), "{text}");
 }
 
@@ -140,9 +140,9 @@ fn a_dependency_that_fails_is_named_although_it_gets_as_many_calls() {
         })
     };
     let text = searched(world, "sum by (job) (bad)");
-    let start = r#"On the targets of the alert, the share of result="error" in calls_total rose from 0 to "#;
+    let start = r#"On the targets of the alert together, the share of result="error" in calls_total rose from 0 to a mean of about 0.9"#;
     assert!(text.starts_with(start), "{text}");
-    assert!(text.contains(r#" or more for peer="auth"."#), "{text}");
+    assert!(text.contains(r#" for peer="auth"."#), "{text}");
 }
 
 #[test]
@@ -159,7 +159,7 @@ fn a_metric_without_labels_is_named_and_a_constant_of_a_new_target_is_not() {
         world
     };
     let text = searched(world, "avg by (job) (bad)");
-    let start = "On 6 of the targets of the alert, on average, idle fell from 16 to 0. The ";
+    let start = "On average over 6 of the targets of the alert, idle fell from 16 to 0. The ";
     assert!(text.starts_with(start), "{text}");
 }
 

@@ -134,7 +134,7 @@ function Alongside({ facts }: { facts: AlertFacts }): JSX.Element {
                 <b>{name}</b>
               </a>{" "}
               {subject && `for the ${subjectText(subject)}`}
-              {count > 1 && `, and ${whole(count - 1)} more`}
+              {count > 1 && `, and ${whole(count - 1)} more then or later`}
             </span>
             <span class="num second">
               {when(start)}
