@@ -59,6 +59,8 @@ const MAX_TEXT_BYTES: usize = 64 << 10;
 const MAX_PATTERN_BYTES: usize = 4 << 20;
 /// Sending the samples of a shorter range costs little more than listing their label sets.
 const MIN_COMPARED_RANGE: Millis = Millis::from_seconds(30 * 60);
+/// In a longer range, summaries cost little beside the samples, and a large read that seems slow should race its copy, not begin again.
+const MAX_LEFT_RANGE: Millis = Millis::from_seconds(2 * 3600);
 /// With fewer steps, sending the states of an inner aggregation costs less than comparing its groupings.
 const MIN_NESTED_STEPS: usize = 64;
 
@@ -188,10 +190,14 @@ impl Distribution<'_> {
 
     /// Returns the ingesters to which the others may leave groups.
     fn writers(&self) -> Vec<NodeId> {
-        if !self.shortcuts.writers_suffice || self.request.strategy == Strategy::AllReplicas {
+        let range = self.scope.range;
+        if !self.shortcuts.writers_suffice
+            || self.request.strategy == Strategy::AllReplicas
+            || range.end() - range.start() > MAX_LEFT_RANGE
+        {
             return Vec::new();
         }
-        let mut writers = (self.ingesters).writers(self.cluster, self.scope.range.start());
+        let mut writers = self.ingesters.writers(self.cluster, range.start());
         writers.retain(|node| !self.excluded.contains(node));
         writers
     }
