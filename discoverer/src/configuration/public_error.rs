@@ -6,8 +6,9 @@ use config::{Error, LoadError};
 use super::ConfigurationError;
 
 const HIDDEN: &str = "<hidden>";
-/// The messages that quote only the name of a job, a relabel action or a duration.
-const HARMLESS: [&str; 4] = [
+/// The messages that quote only the name of a job, a relabel action, a duration or the pattern of a team's label.
+const HARMLESS: [&str; 5] = [
+    "this also matches series without the label",
     "found multiple scrape configs with job name",
     "unknown relabel action",
     "not a valid duration string",
@@ -77,7 +78,7 @@ pub(super) fn text(error: &ConfigurationError) -> String {
 fn without_values(message: &str) -> String {
     const QUOTES: [char; 2] = ['"', '`'];
     let mut message = message.to_owned();
-    if HARMLESS.iter().any(|start| message.starts_with(start)) {
+    if HARMLESS.iter().any(|words| message.contains(words)) {
         return message;
     }
     if let Some((before, rest)) = message.split_once("field ")
