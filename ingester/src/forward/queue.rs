@@ -91,7 +91,7 @@ impl Queue {
 
         let saved = saved.as_ref().and_then(Position::of_message);
         let mut position = saved.unwrap_or_else(|| Position::new(now - HEAD_START));
-        position.follow_clock(now);
+        position.follow_clock(now, Millis::ZERO);
         queue.state().sent_until = position.first_unsent();
         queue.state().position = position;
         logged(queue.load(now));

@@ -78,15 +78,17 @@ async fn compare(endpoint: &Endpoint) {
 /// Follows the clock and the new series, also while a round waits for the receiver.
 async fn tick(endpoint: &Endpoint) {
     let Endpoint { queue, metrics, .. } = endpoint;
+    let mut last_look = Instant::now();
     loop {
         metrics.set_lanes(endpoint.turns.limit());
+        let previous_look = std::mem::replace(&mut last_look, Instant::now());
         let now = queue.host.node.now();
         let has_returned = {
             let mut state = queue.state();
             metrics.set_times(now, state.sent_until);
             metrics.too_old[EXEMPLARS].inc_by(std::mem::take(&mut state.n_dropped_exemplars));
             state.marks.follow_clock(now);
-            state.position.follow_clock(now)
+            (state.position).follow_clock(now, previous_look.elapsed().into())
         };
         if has_returned {
             queue.offload(Queue::save).await;

@@ -95,14 +95,16 @@ impl Position {
     }
 
     /// Returns to `now` if the clock was set back, so that new rows are sent. If it jumps forward again, what lies between is not sent
-    /// twice. Must be called every second. Returns true if the position has changed.
-    pub(crate) fn follow_clock(&mut self, now: Timestamp) -> bool {
+    /// twice. Returns true if the position has changed.
+    ///
+    /// The step may have come at any time since the last call, which was `elapsed` ago. The rows since then are new, too.
+    pub(crate) fn follow_clock(&mut self, now: Timestamp, elapsed: Millis) -> bool {
         let end = match self.repeated.take() {
             repeated if self.is_ahead_of(now) => {
                 let end = repeated.map_or(self.first_unsent(), TimeRange::end);
-                self.since = self.since.min(now - HEAD_START);
-                self.sent
-                    .remove(&ShardSet::ALL, now - HEAD_START..Timestamp::MAX);
+                let first_new = now - elapsed - HEAD_START;
+                self.since = self.since.min(first_new);
+                self.sent.remove(&ShardSet::ALL, first_new..Timestamp::MAX);
                 end
             }
             Some(skipped) if skipped.end() <= now => {
@@ -245,22 +247,37 @@ mod tests {
     }
 
     #[test]
+    fn a_step_back_that_is_noticed_late_skips_no_row() {
+        let second = |n: i64| Timestamp::from_millis(n * 1000);
+        let mut prompt = Position::new(second(0));
+        prompt.add_sent(&ShardTimes::of(ShardSet::ALL, second(0)..second(900)));
+        let mut stalled = prompt.clone();
+        prompt.follow_clock(second(100), Millis::from_seconds(1));
+        stalled.follow_clock(second(108), Millis::from_seconds(9));
+        prompt.merge(&stalled, second(108));
+        assert_eq!(prompt.first_unsent(), second(97));
+    }
+
+    #[test]
     fn a_time_is_sent_again_only_if_it_passes_again() {
         let second = |n: i64| Timestamp::from_millis(n * 1000);
         let mut ahead = Position::new(second(0));
         ahead.add_sent(&ShardTimes::of(ShardSet::ALL, second(0)..second(900)));
         let mut returned = ahead.clone();
-        assert!(!returned.follow_clock(second(901)) && returned.follow_clock(second(100)));
+        assert!(
+            !returned.follow_clock(second(901), Millis::ZERO)
+                && returned.follow_clock(second(100), Millis::ZERO)
+        );
         returned.merge(&ahead, second(100));
         assert_eq!(returned.first_unsent(), second(98));
 
         let mut behind = Position::of_message(&returned.message("queue")).unwrap();
-        behind.follow_clock(second(905));
+        behind.follow_clock(second(905), Millis::ZERO);
         behind.add_sent(&ShardTimes::of(ShardSet::ALL, second(98)..second(110)));
         assert_eq!(behind.first_unsent(), second(900));
 
         for now in 101..1000 {
-            returned.follow_clock(second(now));
+            returned.follow_clock(second(now), Millis::ZERO);
         }
         assert_eq!(
             returned.sent,
