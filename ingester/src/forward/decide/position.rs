@@ -97,7 +97,7 @@ impl Position {
     /// Returns to `now` if the clock was set back, so that new rows are sent. If it jumps forward again, what lies between is not sent
     /// twice. Returns true if the position has changed.
     ///
-    /// The step may have come at any time since the last call, which was `elapsed` ago. The rows since then are new, too.
+    /// `elapsed` is the time since the last call. The clock may have been set back just after that call, so the position goes back that much further.
     pub(crate) fn follow_clock(&mut self, now: Timestamp, elapsed: Millis) -> bool {
         let end = match self.repeated.take() {
             repeated if self.is_ahead_of(now) => {
