@@ -7,7 +7,7 @@
 use std::{collections::BTreeMap, num::NonZeroU64, sync::Arc};
 
 use model::{
-    Changes, DataVersion, DynSort as _, Millis, NodeId, Series, Steps, TimeRange, Timestamp,
+    Changes, DataVersion, Millis, NodeId, Series, Steps, TimeRange, Timestamp, sort_by_labels,
 };
 use promql::Plan;
 use quick_cache::Weighter;
@@ -162,7 +162,7 @@ impl Entry {
 /// Sorts `all` by labels, and appends each series to an earlier one with the same labels.
 pub(crate) fn join(all: impl Iterator<Item = Series>) -> Vec<Series> {
     let mut all = Vec::from_iter(all);
-    all.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
+    sort_by_labels(&mut all, |series| &series.labels);
     all.dedup_by(|later, earlier| {
         let is_same = later.labels == earlier.labels;
         if is_same {

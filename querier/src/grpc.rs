@@ -2,7 +2,7 @@
 use std::sync::Arc;
 
 use foldhash::HashMap;
-use model::{DynSort as _, Labels, Matcher, Millis, Steps, Timestamp, Value};
+use model::{Labels, Matcher, Millis, Steps, Timestamp, Value, sort_by_labels};
 use promql::{EvalError, QueryValue, VectorSample};
 use prost::Message as _;
 use proto::{
@@ -104,7 +104,7 @@ fn response(answer: Answer, known: &[u64]) -> Result<v1::InstantResponse, Status
         QueryValue::Vector(mut samples) => {
             if !known.is_empty() {
                 (known_indexes, known_values) = take_known(&mut samples, known);
-                samples.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
+                sort_by_labels(&mut samples, |series| &series.labels);
             }
             let message = |s: &VectorSample| {
                 let (value, histogram) = match &s.value {

@@ -2,6 +2,7 @@
 mod buffer;
 mod encoded;
 mod pair_list;
+mod sort;
 
 use std::{cmp::Ordering, fmt, sync::Arc};
 
@@ -10,6 +11,7 @@ use xxhash_rust::xxh3::Xxh3Default;
 pub use self::{
     buffer::{BufferedLabels, LabelsBuffer},
     pair_list::PairList,
+    sort::sort_by_labels,
 };
 use crate::Fingerprint;
 use crate::quote::quote;

@@ -43,7 +43,7 @@ pub use histogram::{Histogram, ResetHint};
 pub use kahan::KahanSum;
 pub use labels::{
     BUCKET_LABEL, BufferedLabels, INSTANCE_LABEL, JOB_LABEL, Labels, LabelsBuffer, LabelsBuilder,
-    METRIC_NAME, PairList, Pairs, QUANTILE_LABEL,
+    METRIC_NAME, PairList, Pairs, QUANTILE_LABEL, sort_by_labels,
 };
 pub use left_out::LeftOut;
 pub use matcher::{MatchOp, Matcher, MatcherError};

@@ -3,7 +3,7 @@ use std::hash::BuildHasher as _;
 
 use foldhash::quality::FixedState;
 use hashbrown::HashTable;
-use model::{BufferedLabels, DynSort as _, Labels, LabelsBuffer, METRIC_NAME};
+use model::{BufferedLabels, Labels, LabelsBuffer, METRIC_NAME, sort_by_labels};
 
 use crate::ast::Grouping;
 
@@ -82,7 +82,7 @@ impl<T> LabelMap<T> {
         let mut chunks = self.chunks;
         if is_sorted {
             chunks = vec![Vec::from_iter(chunks.into_iter().flatten())];
-            chunks[0].dyn_sort_by(|(a, _), (b, _)| a.cmp(b));
+            sort_by_labels(&mut chunks[0], |(labels, _)| labels);
         }
         chunks.into_iter().flatten()
     }

@@ -1,7 +1,7 @@
 //! Converts the evaluated root of a plan into the result of the query.
 use std::sync::Arc;
 
-use model::{DynSort as _, Histogram, HistogramSample, Labels, Sample, Series, Steps, Timestamp};
+use model::{Histogram, HistogramSample, Labels, Sample, Series, Steps, Timestamp, sort_by_labels};
 
 use super::{
     Evaluator,
@@ -65,7 +65,7 @@ impl Evaluator<'_> {
             list = drop_marked_names(list)?;
         }
         if plan.order == ResultOrder::ByLabels {
-            list.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
+            sort_by_labels(&mut list, |series| &series.labels);
         }
         Ok(if plan.is_instant() {
             let at = plan.steps.start();
@@ -125,7 +125,7 @@ impl Evaluator<'_> {
             }
             Ok(())
         })?;
-        list.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
+        sort_by_labels(&mut list, |series| &series.labels);
         Ok(list)
     }
 }
