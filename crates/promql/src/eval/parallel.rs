@@ -10,8 +10,8 @@ use rayon::prelude::*;
 use super::{EvalResult, Evaluator};
 use crate::error::EvalError;
 
-/// The number of samples and steps that justify another thread, whose waking takes tens of microseconds.
-const SAMPLES_PER_THREAD: usize = 1 << 15;
+/// The number of samples and steps that justify another thread. They take about a millisecond, beside which its waking costs little.
+const SAMPLES_PER_THREAD: usize = 1 << 17;
 /// The work for a series apart from its samples, as a number of samples. It dominates instant queries.
 const SERIES_OVERHEAD: usize = 96;
 /// A window has at least this many parts and samples for each thread. Other queries get the pool between two windows.

@@ -434,7 +434,7 @@ fn invalid_arguments_are_errors() {
 
 #[test]
 fn the_result_does_not_depend_on_the_number_of_threads() {
-    let store: Vec<Series> = (0..700)
+    let store: Vec<Series> = (0..1800)
         .map(|n| {
             let values: Vec<f64> = (0..100).map(|i| f64::from((n * i) % 17)).collect();
             series(&format!(r#"m{{n="{n}", parity="{}"}}"#, n % 2), &values)
