@@ -175,7 +175,7 @@ impl<'a> Evaluator<'a> {
         };
         match op {
             VectorOp::Select(select) if select.smoothed => self.select_smoothed(select, grid, sink),
-            VectorOp::Select(select) => self.select_latest(select, grid, SampleField::Value, sink),
+            VectorOp::Select(select) => self.divided_select(select, grid, sink),
             VectorOp::SampleTimestamps(select) => {
                 self.select_unnamed(select, grid, SampleField::Timestamp, sink)
             }

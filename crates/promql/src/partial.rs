@@ -15,9 +15,8 @@ use smallvec::SmallVec;
 
 use crate::{SampleCounts, SubexpressionCost, annotations::Annotation};
 
-/// Changes whenever another build would give a cut another index, or compute or read a [`Partial`] differently. A build that merely
-/// lacks the last cut declines it.
-pub const VERSION: u32 = 2;
+/// Changes whenever another build would give a cut another index, or compute or read a [`Partial`] differently.
+pub const VERSION: u32 = 3;
 
 /// The state of a [`Cut`](crate::Cut) after some of its series.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -46,7 +45,7 @@ pub struct PartialSeries {
     pub steps: SmallVec<[u32; 4]>,
     /// Their states, one after the other. The aggregation defines how many numbers a state has.
     pub numbers: Numbers,
-    /// The sums of native histograms.
+    /// The sums of native histograms. If the state is a result, each has one histogram.
     pub histograms: Vec<HistogramSum>,
 }
 
@@ -65,6 +64,20 @@ pub struct HistogramSum {
     pub has_reset: bool,
     /// Whether one of them is known to follow none.
     pub has_not_reset: bool,
+}
+
+impl HistogramSum {
+    /// Returns the state of a result that has `histogram` at `step`.
+    pub(crate) fn of(step: u32, histogram: &Histogram) -> Self {
+        Self {
+            step,
+            sum: histogram.clone(),
+            compensation: Histogram::default(),
+            count: 1.0,
+            has_reset: false,
+            has_not_reset: false,
+        }
+    }
 }
 
 impl PartialSeries {

@@ -178,10 +178,11 @@ pub fn plan(expr: &Expr, steps: Steps, options: &QueryOptions) -> Result<Plan, E
         root,
     };
     Ok(plan
-        .with_joins(planner.join_cuts)
+        .with_sole_readers(planner.join_cuts)
         .with_nested(planner.nested_cuts)
         .with_filter()
-        .with_single_steps())
+        .with_few_steps()
+        .with_sole_readers(planner.selector_cuts))
 }
 
 #[cfg(test)]

@@ -1,12 +1,12 @@
-//! Finds the aggregations, range functions and filters that can be evaluated where their series are stored.
+//! Finds the aggregations, range functions, filters and selectors that can be evaluated where their series are stored.
 use model::InstanceHash;
 
 use super::{
     Plan,
     needs::unmeasured,
     tree::{
-        AggregateCall, AggregateKind, LabelRule, RangeCall, Root, SampleSource, ScalarOp, VectorOp,
-        VectorScalarBinary, VectorVectorBinary,
+        AggregateCall, AggregateKind, InstantSelector, LabelRule, RangeCall, Root, SampleSource,
+        ScalarOp, VectorOp, VectorScalarBinary, VectorVectorBinary,
     },
 };
 use crate::{
@@ -21,6 +21,9 @@ const MAX_STEPS: usize = 1 << 14;
 /// A range function is cut if each step stands for at least this many milliseconds, so that its result is smaller than its samples.
 const MIN_MILLIS_PER_STEP: i64 = 5 * 60 * 1000;
 
+/// With at most this many steps, the result of a range function or a selector costs less to send than its samples, however few these are.
+const FEW_STEPS: usize = 32;
+
 /// An operator that is computed instance by instance, and whose [states](crate::partial) can be merged.
 #[derive(Clone, Debug)]
 pub struct Cut {
@@ -30,7 +33,7 @@ pub struct Cut {
     pub(crate) grid: Grid,
     /// If the operator is an aggregation of another one: the labels by which that groups its series.
     inner_labels: Option<Vec<String>>,
-    /// Whether the operator is a range function with one step, whose selection would have no cut without it.
+    /// Whether the operator is a range function with few steps, whose selection would have no cut without it.
     is_last_resort: bool,
 }
 
@@ -43,6 +46,8 @@ pub(crate) enum CutOp {
     Range(RangeCall),
     /// A query that compares each series with a number, as most alerts do. Its state is its result.
     Filter(Box<VectorScalarBinary>),
+    /// An instant selector with few steps, outside of all these. Its state is its result.
+    Select(InstantSelector),
 }
 
 impl Cut {
@@ -91,6 +96,17 @@ impl Cut {
         })
     }
 
+    /// Returns the cut of an instant selector, which is evaluated at `grid`, if it can have one.
+    pub(super) fn of_selector(select: &InstantSelector, grid: Grid) -> Option<Self> {
+        (grid.len <= FEW_STEPS && !select.smoothed).then(|| Self {
+            selections: vec![select.selection],
+            op: CutOp::Select(select.clone()),
+            grid,
+            inner_labels: None,
+            is_last_resort: false,
+        })
+    }
+
     /// Returns true if each result depends on one series.
     pub const fn keeps_series(&self) -> bool {
         !matches!(self.op, CutOp::Aggregate(_))
@@ -125,17 +141,18 @@ impl Cut {
             CutOp::Aggregate(call) => call.span.clone(),
             CutOp::Range(call) => call.span.clone(),
             CutOp::Filter(call) => call.span.clone(),
+            CutOp::Select(select) => select.span.clone(),
         }
     }
 }
 
 impl Plan {
-    /// Adds those cuts of `joins` whose selections no other operator reads, and no range function reduces already.
-    pub(super) fn with_joins(mut self, mut joins: Vec<Cut>) -> Self {
+    /// Adds those `cuts` whose selections no other operator reads, and no other cut reduces already.
+    pub(super) fn with_sole_readers(mut self, mut cuts: Vec<Cut>) -> Self {
         let is_own =
             |index: &usize| self.n_selectors[*index] == 1 && self.cuts_of(*index).is_empty();
-        joins.retain(|join| join.selections.iter().all(is_own));
-        self.cuts.append(&mut joins);
+        cuts.retain(|cut| cut.selections.iter().all(is_own));
+        self.cuts.append(&mut cuts);
         self
     }
 
@@ -146,8 +163,7 @@ impl Plan {
         self
     }
 
-    /// Adds a cut if the query is a filter of a selection that has none. It comes last, so that the others have the same indexes in releases
-    /// without it.
+    /// Adds a cut if the query is a filter of a selection that has none.
     pub(super) fn with_filter(mut self) -> Self {
         let grid = Grid::of(self.steps, &self.options);
         if let Root::Vector(root) = &self.root
@@ -170,12 +186,11 @@ impl Plan {
         self
     }
 
-    /// Uses the cuts of range functions with one step, as rules have them, for the selections that have no others. One number for each series
-    /// costs less than even a few samples.
-    pub(super) fn with_single_steps(mut self) -> Self {
+    /// Uses the cuts of range functions with few steps, as rules and refreshed graphs have them, for the selections that have no others.
+    pub(super) fn with_few_steps(mut self) -> Self {
         let is_needed = |cut: &Cut| {
             matches!(cut.op, CutOp::Range(_))
-                && cut.grid.len == 1
+                && cut.grid.len <= FEW_STEPS
                 && self.cuts_of(cut.selections[0]).is_empty()
         };
         let needed = Vec::from_iter(self.cuts.iter().map(is_needed));
@@ -214,6 +229,13 @@ impl Plan {
         })
     }
 
+    /// Returns the index of the cut of `select`, if it has one.
+    pub(crate) fn cut_of_selector(&self, select: &InstantSelector) -> Option<usize> {
+        let is_own =
+            |cut: &Cut| matches!(&cut.op, CutOp::Select(own) if own.selection == select.selection);
+        self.cuts.iter().position(is_own)
+    }
+
     /// Returns the selections that must be aggregated together with `selection`, which is among them: the sides of a join.
     pub fn sides_of(&self, selection: usize) -> Vec<usize> {
         let mut joins = self.cuts.iter().filter(|cut| cut.is_join());
@@ -228,7 +250,7 @@ impl Plan {
             CutOp::Aggregate(call) => {
                 cut.is_join() || local_selections(&call.arg, |_| false).is_none()
             }
-            CutOp::Range(_) | CutOp::Filter(_) => false,
+            CutOp::Range(_) | CutOp::Filter(_) | CutOp::Select(_) => false,
         })
     }
 

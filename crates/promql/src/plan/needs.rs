@@ -50,7 +50,7 @@ impl Plan {
             .into_iter()
             .map(|cut| match &self.cuts[cut].op {
                 CutOp::Aggregate(call) => Some(call),
-                CutOp::Range(_) | CutOp::Filter(_) => None,
+                CutOp::Range(_) | CutOp::Filter(_) | CutOp::Select(_) => None,
             })
     }
 }

@@ -26,6 +26,7 @@ pub(crate) struct Planner<'a> {
     pub(super) range_cuts: Vec<Cut>,
     /// The selections that a `rate` or `increase` reads.
     pub(super) rate_selections: Vec<usize>,
+    pub(super) selector_cuts: Vec<Cut>,
     pub(super) join_cuts: Vec<Cut>,
     pub(super) nested_cuts: Vec<Cut>,
     pub(super) options: &'a QueryOptions,
@@ -48,6 +49,7 @@ impl<'a> Planner<'a> {
             cuts: Vec::new(),
             range_cuts: Vec::new(),
             rate_selections: Vec::new(),
+            selector_cuts: Vec::new(),
             join_cuts: Vec::new(),
             nested_cuts: Vec::new(),
             options,
@@ -134,7 +136,10 @@ impl<'a> Planner<'a> {
         let (inner, once) = context.enter(expr);
         let op = match &expr.node {
             Node::VectorSelector(selector) => {
-                VectorOp::Select(self.select(selector, &expr.span, inner)?)
+                let select = self.select(selector, &expr.span, inner)?;
+                let cut = inner.grid.and_then(|grid| Cut::of_selector(&select, grid));
+                self.selector_cuts.extend(cut);
+                VectorOp::Select(select)
             }
             Node::Call(call) => self.vector_call(call, expr, inner)?,
             Node::Aggregate(aggregate) => {

@@ -138,7 +138,7 @@ fn selections_have_windows_if_all_their_selectors_accept_thinned_series() {
 }
 
 #[test]
-fn range_functions_are_cut_if_their_result_is_smaller_than_their_samples() {
+fn range_functions_and_selectors_are_cut_if_their_result_is_smaller_than_their_samples() {
     let cuts = |text: &'static str| {
         let (expr, at) = (crate::parse(text).unwrap(), Timestamp::from_millis(0));
         let plan = plan(&expr, Steps::Instant(at), &QueryOptions::default()).unwrap();
@@ -154,9 +154,19 @@ fn range_functions_are_cut_if_their_result_is_smaller_than_their_samples() {
     assert_eq!(cuts("max_over_time(a[1h]) - min_over_time(a[1h])").len(), 2);
     assert_eq!(cuts("sort(rate(a[1m]))"), [(0, "rate(a[1m])")]);
     assert_eq!(cuts("rate(a[1m]) > 1"), [(1, "rate(a[1m]) > 1")]);
+    assert_eq!(
+        cuts("max_over_time(rate(a[1h])[1h:10m])"),
+        [(0, "rate(a[1h])")]
+    );
+    assert_eq!(cuts("a and b"), [(0, "a")]);
+    assert_eq!(cuts("max_over_time(a[10m:1m])"), [(0, "a")]);
+    assert_eq!(cuts("a > 1"), [(0, "a > 1")]);
     for text in [
+        "a and a",
+        "timestamp(a)",
+        "max_over_time(a[1h:1m])",
         "max_over_time(deriv(a[1m])[1h:1m])",
-        "max_over_time(rate(a[1h])[1h:10m])",
+        "max_over_time(rate(a[1h])[10h:10m])",
         "deriv(a[1h:1m])",
     ] {
         assert_eq!(cuts(text), [], "{text}");
@@ -168,7 +178,9 @@ fn joins_are_cut_if_they_match_on_the_instance() {
     let sides = |text| {
         let (expr, at) = (crate::parse(text).unwrap(), Timestamp::from_millis(0));
         let plan = plan(&expr, Steps::Instant(at), &QueryOptions::default()).unwrap();
-        (plan.sides_of(0), plan.cuts_of(0))
+        let mut cuts = plan.cuts_of(0);
+        cuts.retain(|cut| !matches!(plan.cuts[*cut].op, super::CutOp::Select(_)));
+        (plan.sides_of(0), cuts)
     };
     assert_eq!(sides("sum(a + b * c)"), (vec![0, 1, 2], vec![0]));
     assert_eq!(

@@ -1,5 +1,7 @@
 //! Evaluates an aggregation over some of its series, and merges the resulting [states](crate::partial).
-use model::DynSort as _;
+use std::sync::Arc;
+
+use model::sort_by_labels;
 
 use super::{
     Groups,
@@ -16,11 +18,12 @@ use crate::{
         column::{Column, EvalSeries},
         profile::Profile,
         range::NameRemoval,
+        select::SampleField,
     },
-    partial::{Partial, PartialSeries},
+    partial::{HistogramSum, Partial, PartialSeries},
     plan::{
         Cut, CutOp, Plan, ResultOrder,
-        tree::{AggregateCall, AggregateKind, Fold, RangeCall},
+        tree::{AggregateCall, AggregateKind, Fold, InstantSelector, RangeCall},
     },
     source::Source,
 };
@@ -60,6 +63,9 @@ pub fn evaluate_cut<'a>(
         CutOp::Filter(call) => {
             evaluator.result_states(|sink| evaluator.vector_scalar_operator(call, grid, sink))?
         }
+        CutOp::Select(select) => evaluator.result_states(|sink| {
+            evaluator.select_latest(select, grid, SampleField::Value, sink)
+        })?,
     };
     let annotations: Vec<Annotation> = evaluator.annotations.borrow().iter().cloned().collect();
     if annotations.iter().any(|a| !a.note.details().is_empty()) {
@@ -83,6 +89,9 @@ impl EvalSeries {
     pub(in crate::eval) fn of_state(series: &PartialSeries) -> Self {
         let mut column = Column::over(series.span());
         (series.states(1)).for_each(|(i, value)| column.set_float(i, value[0]));
+        for state in &series.histograms {
+            column.set_histogram(state.step as usize, Arc::new(state.sum.clone()));
+        }
         Self {
             labels: series.labels.clone(),
             drop_name: series.drop_name,
@@ -155,14 +164,13 @@ impl Evaluator<'_> {
         let mut states = Vec::new();
         evaluate(&mut |series| {
             self.check()?;
-            if series.column.has_histograms() {
-                return Err(EvalError::Indivisible("the result has histograms"));
-            }
             let mut state = PartialSeries::new(series.labels, series.drop_name);
             for (i, value) in series.column.floats() {
                 state.steps.push(i as u32);
                 state.numbers.push(value);
             }
+            let histograms = series.column.histograms();
+            (state.histograms).extend(histograms.map(|(i, one)| HistogramSum::of(i as u32, one)));
             states.push(state);
             Ok(())
         })?;
@@ -185,15 +193,43 @@ impl Evaluator<'_> {
         let Some(cut) = self.plan.cut_of_range(call) else {
             return self.range_call(call, name_removal, grid, sink);
         };
+        self.with_results_of(cut, grid, sink, |sink| {
+            self.range_call(call, NameRemoval::Required, grid, sink)
+        })
+    }
+
+    /// The same for an instant selector.
+    pub(in crate::eval) fn divided_select(
+        &self,
+        select: &InstantSelector,
+        grid: Grid,
+        sink: &mut Sink<'_>,
+    ) -> EvalResult {
+        let evaluate =
+            |sink: &mut Sink<'_>| self.select_latest(select, grid, SampleField::Value, sink);
+        match self.plan.cut_of_selector(select) {
+            Some(cut) => self.with_results_of(cut, grid, sink, evaluate),
+            None => evaluate(sink),
+        }
+    }
+
+    /// Sends the series that `evaluate` finds in the source, and those that are the states of `cut`.
+    fn with_results_of(
+        &self,
+        cut: usize,
+        grid: Grid,
+        sink: &mut Sink<'_>,
+        evaluate: impl FnOnce(&mut Sink<'_>) -> EvalResult,
+    ) -> EvalResult {
         let mut all = Vec::new();
         let mut add = |series| {
             all.push(series);
             Ok(())
         };
-        self.range_call(call, NameRemoval::Required, grid, &mut add)?;
+        evaluate(&mut add)?;
         self.visit_partials(Some(cut), grid, 1, |state| add(EvalSeries::of_state(state)))?;
         // The order must not show where a series was evaluated.
-        all.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
+        sort_by_labels(&mut all, |series| &series.labels);
         all.into_iter().try_for_each(sink)
     }
 
