@@ -20,6 +20,11 @@ impl Sharing {
         }
     }
 
+    /// Makes room for `n` more hashes.
+    pub fn reserve(&mut self, n: usize) {
+        self.owners.reserve(n);
+    }
+
     /// Adds all that was added to `other`.
     pub fn add_all(&mut self, other: Self) {
         for (hash, key) in other.owners {

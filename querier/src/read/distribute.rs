@@ -482,9 +482,7 @@ impl Reports {
             if has_failed_scrape(&batch) {
                 *self.hedge.lock() = None;
             }
-            for summary in batch.summaries {
-                survey.add_summary(node, summary);
-            }
+            survey.add_summaries(node, batch.summaries);
             batch
                 .slices
                 .iter()

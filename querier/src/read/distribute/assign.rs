@@ -110,6 +110,15 @@ impl Survey {
         }
     }
 
+    /// Adds the groups that can be read from the ingester `node`.
+    pub(super) fn add_summaries(&mut self, node: NodeId, summaries: Vec<GroupSummary>) {
+        self.groups.reserve(summaries.len());
+        self.instances.reserve(summaries.len());
+        for summary in summaries {
+            self.add_summary(node, summary);
+        }
+    }
+
     /// Adds a group that can be read from the ingester `node`.
     pub(super) fn add_summary(&mut self, node: NodeId, summary: GroupSummary) {
         self.instances
@@ -342,7 +351,11 @@ pub(super) fn assign(groups: Vec<Group>, is_slow: impl Fn(NodeId) -> bool) -> Ve
                 groups[0].key.0 ^ u64::from(node.0),
             )
         };
-        let nodes = match best.iter().copied().min_by_key(order) {
+        let chosen = match best[..] {
+            [only] => Some(only),
+            _ => best.iter().copied().min_by_key(order),
+        };
+        let nodes = match chosen {
             Some(node) => smallvec![node],
             None => {
                 let needed = groups[0].needed_replicas(order);
