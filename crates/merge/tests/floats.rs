@@ -1,34 +1,24 @@
 //! A batch of small groups has the series that merging each group gives, wherever their rows lie.
 //!
 //! `PLEIADES_DIFFERENTIAL_CASES` sets the number of cases, as for the tests of `tsdb`.
+mod history;
+
 use std::{cell::Cell, collections::BTreeMap, sync::Arc};
 
 use model::{
-    Deletion, GroupContent, GroupKey, GroupSlice, Histogram, Labels, Matcher, Millis, NodeId,
-    Outcome, RowHeader, Sample, Series, Stamp, Statistic, SummaryOptions, TimeRange, Timestamp,
-    TimestampRules, Windows, is_stale_nan,
+    Deletion, GroupContent, GroupKey, GroupSlice, Histogram, Labels, Matcher, Millis, Outcome,
+    RowHeader, Sample, Series, Stamp, Statistic, SummaryOptions, TimeRange, Timestamp, Windows,
+    is_stale_nan,
 };
 use proptest::{prelude::*, test_runner::TestRng};
 use store::{KeyRange, MemoryStore, Store as _};
 use tsdb::{Needs, Options, PinnedSelection, PushedSamples, RowValues, Tsdb};
 
-const MINUTE: i64 = 60_000;
-const INTERVAL: i64 = 4 * MINUTE;
-/// The history passes midnight, and ends after the first day is sealed.
-const START: i64 = 19 * 60 * MINUTE;
-const N_SLOTS: i64 = 125;
+use self::history::{CASES_PER_DATABASE, INTERVAL, MINUTE, N_SLOTS, STAMP, START};
+
 /// Some pods have enough slots before midnight to be sealed in pages.
 const LIFETIME: i64 = 90;
 const N_PODS: u64 = 200;
-/// A database takes so long that it counts as this many cases.
-const CASES_PER_DATABASE: u32 = 20;
-const STAMP: Stamp = Stamp {
-    outcome: Outcome::Success,
-    epoch: 1,
-    rank: 0,
-    node: NodeId(1),
-    timestamps: TimestampRules::NONE,
-};
 
 fn at(millis: i64) -> Timestamp {
     Timestamp::from_millis(millis)
@@ -69,7 +59,7 @@ impl World {
         (self.rng.next_u64() % n as u64) as i64
     }
 
-    /// Scrapes or pushes a pod. Every third one often has gaps, ends, odd samples and repairs.
+    /// Scrapes or pushes a pod. Every third one often has gaps, ends, odd samples and repairs, and every second one is a little late.
     fn advance(&mut self, pod: u64, number: i64) {
         let born = (pod * 7 % 180) as i64 - 80;
         if !(born..=born + LIFETIME).contains(&number) {
@@ -98,7 +88,7 @@ impl World {
         let delay = match (is_end, self.below(rarity)) {
             (true, _) => -[0, MINUTE, 11 * MINUTE][self.below(3) as usize],
             (false, 0) => 11 * MINUTE,
-            (false, n) => n % 3,
+            (false, n) => n % 3 * (pod % 2) as i64,
         };
         let outcome = if is_end {
             Outcome::End

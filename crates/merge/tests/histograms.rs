@@ -1,6 +1,8 @@
 //! Rates of histograms that are read as columns equal those of single histograms, wherever their rows lie.
 //!
 //! `PLEIADES_DIFFERENTIAL_CASES` sets the number of cases, as for the tests of `tsdb`.
+mod history;
+
 use std::sync::{
     Arc,
     atomic::{AtomicUsize, Ordering},
@@ -8,8 +10,8 @@ use std::sync::{
 
 use merge::{GroupReader, Groups, SliceVisitor};
 use model::{
-    GroupKey, Histogram, HistogramSample, Labels, NodeId, Outcome, ResetHint, RowHeader, STALE_NAN,
-    Sample, Stamp, Steps, Timestamp, TimestampRules, Value, histogram::CUSTOM_BUCKETS_SCHEMA,
+    GroupKey, Histogram, HistogramSample, Labels, ResetHint, RowHeader, STALE_NAN, Sample, Steps,
+    Timestamp, Value, histogram::CUSTOM_BUCKETS_SCHEMA,
 };
 use promql::{
     EvalError, Evaluation, QueryOptions, QueryValue,
@@ -20,21 +22,9 @@ use proptest::{prelude::*, test_runner::TestRng};
 use store::MemoryStore;
 use tsdb::{Needs, Options, PushedSamples, RowValues, Tsdb};
 
-const MINUTE: i64 = 60_000;
-const INTERVAL: i64 = 4 * MINUTE;
-/// The history passes midnight, and ends after the first day is sealed.
-const START: i64 = 19 * 60 * MINUTE;
-const N_SLOTS: i64 = 125;
+use self::history::{CASES_PER_DATABASE, INTERVAL, MINUTE, N_SLOTS, STAMP, START};
+
 const N_PODS: usize = 12;
-/// A database takes so long that it counts as this many cases.
-const CASES_PER_DATABASE: u32 = 20;
-const STAMP: Stamp = Stamp {
-    outcome: Outcome::Success,
-    epoch: 1,
-    rank: 0,
-    node: NodeId(1),
-    timestamps: TimestampRules::NONE,
-};
 /// Those with `instance` have one series in each result.
 const QUERIES: [&str; 8] = [
     "sum by (instance, code) (rate(h[13m]))",

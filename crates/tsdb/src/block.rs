@@ -23,6 +23,7 @@ mod rows;
 mod sealed;
 mod slot_runs;
 pub(crate) mod summary;
+mod time_runs;
 mod weight;
 
 use std::{ops::Range, sync::Arc};
@@ -38,12 +39,13 @@ pub(crate) use self::{
     by_metric::{Detail, MetricChunks, MetricHash, PageId, Place, Places},
     chain::ChainBuffers,
     explicit_times::{Lender, LoadColumns, TimesReader},
-    float_block::{FloatBlock, FloatColumn},
+    float_block::{Columns, FloatBlock, FloatColumn, RowWindow},
     order::compacted_order,
-    ordinal_set::OrdinalSet,
+    ordinal_set::{OrdinalSet, wanted_among},
     rows::PackedRows,
     sealed::SealedHead,
     slot_runs::{SlotRun, SlotRuns},
+    time_runs::TimeRun,
     weight::Weight,
 };
 use crate::{

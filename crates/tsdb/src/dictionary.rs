@@ -147,6 +147,24 @@ impl Dictionary {
         self.label_sets.instances(ordinals, instances);
     }
 
+    /// Returns a number that depends on the memory that [`Self::instances`] mostly reads.
+    pub(crate) fn prefetch(&self) -> usize {
+        self.id.0 as usize ^ self.label_sets.prefetch()
+    }
+
+    /// The same for the numbers of the pairs of `ordinal`.
+    pub(crate) fn prefetch_pairs(&self, ordinal: u32) -> usize {
+        let pairs = self.pairs(ordinal as usize).next().unwrap_or_default();
+        self.prefetch() ^ pairs.last().map_or(0, |number| *number as usize)
+    }
+
+    /// The same for their texts. Those of the target's labels are next to each other.
+    pub(crate) fn prefetch_texts(&self, ordinal: u32) -> usize {
+        let pairs = self.pairs(ordinal as usize).next().unwrap_or_default();
+        let some = pairs.iter().step_by(3);
+        some.map(|number| self.pair(*number).1.len()).sum()
+    }
+
     /// Returns the ordinals sorted by their label sets.
     pub(crate) fn order(&self) -> &[u32] {
         &self.order

@@ -54,6 +54,14 @@ impl Selected {
         }
     }
 
+    /// Iterates over the same groups, for a caller that summarizes each.
+    pub(super) fn groups_to_summarize(&self) -> Box<dyn Iterator<Item = GroupKey> + '_> {
+        match self {
+            Self::Stored(pinned) => Box::new(pinned.groups_to_summarize()),
+            Self::Archived(_, selection) => Box::new(selection.groups().into_iter()),
+        }
+    }
+
     pub(super) fn n_series(&self, key: GroupKey) -> u64 {
         match self {
             Self::Stored(pinned) => pinned.n_series(key),
@@ -129,12 +137,10 @@ impl Selected {
         needs: Needs<'_>,
         visit: &mut GroupVisitor<'_>,
     ) -> Result<(), EvalError> {
-        let mut floats = match self {
-            Self::Stored(pinned) => Some(pinned.floats(needs)),
-            Self::Archived(..) => None,
-        };
-        (keys.iter())
-            .try_for_each(|key| visit(floats.as_mut().and_then(|floats| floats.read(*key))))
+        match self {
+            Self::Stored(pinned) => pinned.floats(needs).read_all(keys, visit),
+            Self::Archived(..) => keys.iter().try_for_each(|_| visit(None)),
+        }
     }
 
     /// Opens a group for an aggregation.

@@ -143,7 +143,7 @@ pub(super) fn summaries(
     check: &Check<'_>,
 ) -> Result<ReadBatch, Status> {
     let (pinned, mut summaries) = (&query.selections[selection], Vec::new());
-    for key in pinned.groups() {
+    for key in pinned.groups_to_summarize() {
         let summary = pinned.summarize(key, options, grouping_labels);
         summaries.extend(summary.map_err(|error| status(&error))?);
         check(0).map_err(decline)?;

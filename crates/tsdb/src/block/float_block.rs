@@ -15,9 +15,21 @@ use crate::codec::{Reader, extras::EncodedExtras};
 #[derive(Debug)]
 pub(crate) struct FloatBlock<'h> {
     /// It may lack its rows.
-    head: Cow<'h, BlockHead>,
-    n_rows: usize,
-    window: Range<usize>,
+    pub(crate) head: Cow<'h, BlockHead>,
+    pub(crate) rows: RowWindow,
+}
+
+/// The number of rows in a block, and those that are read.
+#[derive(Debug)]
+pub(crate) struct RowWindow {
+    pub(super) n_rows: usize,
+    pub(super) window: Range<usize>,
+}
+
+/// The encoded columns of a chunk or a head.
+pub(crate) struct Columns<'c> {
+    bodies: Reader<'c>,
+    ordinals: &'c [u32],
 }
 
 /// The samples of a column in the rows that are read.
@@ -44,8 +56,7 @@ impl<'h> FloatBlock<'h> {
         let (n_rows, window) = (all.len(), read_times(all, |at| *at, range, times));
         Some(Self {
             head: Cow::Owned(head),
-            n_rows,
-            window,
+            rows: RowWindow { n_rows, window },
         })
     }
 
@@ -64,33 +75,29 @@ impl<'h> FloatBlock<'h> {
             }
             _ => return None,
         };
+        let n_rows = head.n_rows();
         Some(Self {
             head: Cow::Borrowed(head),
-            n_rows: head.n_rows(),
-            window,
+            rows: RowWindow { n_rows, window },
         })
     }
+}
 
-    /// Returns the head, for the places of its chunks.
-    pub(crate) fn head(&self) -> &BlockHead {
-        &self.head
-    }
-
+impl BlockHead {
     /// Returns the chunks with a column of `wanted`, which ascend. `None` stands for the columns in the head.
     ///
     /// They must be read even if no row is in the range, since an explicit timestamp may be.
-    pub(crate) fn chunks_with(&self, wanted: &[u32]) -> SmallVec<[Option<u16>; 4]> {
-        let head = &*self.head;
+    pub(crate) fn parts_with(&self, wanted: &[u32]) -> SmallVec<[Option<u16>; 4]> {
         let (Some(&first), Some(&last)) = (wanted.first(), wanted.last()) else {
             return SmallVec::new();
         };
 
         let mut chunks = SmallVec::new();
-        for (position, ordinal) in head.ordinals.iter().enumerate() {
+        for (position, ordinal) in self.ordinals.iter().enumerate() {
             // This has one branch, which mostly goes the same way.
             let is_near = ordinal.wrapping_sub(first) <= last - first;
             if is_near && contains(wanted, *ordinal) {
-                let chunk = (!head.is_inline()).then(|| head.chunk_of(position));
+                let chunk = (!self.is_inline()).then(|| self.chunk_of(position));
                 if chunks.last() != Some(&chunk) {
                     chunks.push(chunk);
                 }
@@ -98,35 +105,45 @@ impl<'h> FloatBlock<'h> {
         }
         chunks
     }
+}
 
-    /// Passes the `wanted` columns with a sample to `visit`: those of a `chunk`, given with its number, or else those in the head.
+impl<'c> Columns<'c> {
+    /// Returns those in `head`, if it has any.
+    pub(crate) fn of_head(head: &'c BlockHead) -> Option<Self> {
+        Some(Self {
+            bodies: Reader::new(head.inline.as_deref()?),
+            ordinals: &head.ordinals,
+        })
+    }
+
+    /// Returns those of a stored `chunk`, which have these `ordinals`, unless it is damaged.
+    pub(crate) fn of_chunk(chunk: &'c [u8], ordinals: &'c [u32]) -> Option<Self> {
+        let (_, bodies) = open(chunk).ok()?;
+        Some(Self { bodies, ordinals })
+    }
+
+    /// Passes the `wanted` columns with a sample in `rows` to `visit`.
     ///
     /// Returns `None` if `visit` does, or if such a column is damaged or has explicit timestamps.
     pub(crate) fn read(
-        &self,
-        chunk: Option<(u16, &[u8])>,
+        mut self,
+        rows: &RowWindow,
         wanted: &[u32],
         buffers: &mut ChainBuffers,
         mut visit: impl FnMut(FloatColumn<'_>) -> Option<()>,
     ) -> Option<()> {
-        let (mut reader, ordinals) = match chunk {
-            Some((number, chunk)) => (open(chunk).ok()?.1, self.head.chunk_ordinals(number)),
-            None => (
-                Reader::new(self.head.inline.as_deref()?),
-                &*self.head.ordinals,
-            ),
-        };
+        let (ordinals, first_row) = (self.ordinals, rows.window.start);
         let last = ordinals.iter().rposition(|one| contains(wanted, *one))?;
-        let mut chain = Chain::new(self.n_rows, self.window.clone(), buffers);
+        let mut chain = Chain::new(rows.n_rows, rows.window.clone(), buffers);
         for &ordinal in &ordinals[..=last] {
-            chain.push(reader.bytes().ok()?);
+            chain.push(self.bodies.bytes().ok()?);
             if contains(wanted, ordinal)
                 && let Some((rows, values, extras)) = chain.last().ok()?
             {
                 visit(FloatColumn {
                     ordinal,
                     rows,
-                    first_row: self.window.start,
+                    first_row,
                     values,
                     extras,
                 })?;

@@ -11,6 +11,13 @@ impl OrdinalSet {
     }
 }
 
+/// Iterates over those `ordinals` that are `wanted`. These are mostly close to each other, so that few need a look-up.
+pub(crate) fn wanted_among(ordinals: &[u32], wanted: &RoaringBitmap) -> impl Iterator<Item = u32> {
+    let near = wanted.min().unwrap_or(0)..=wanted.max().unwrap_or(0);
+    let is_wanted = move |ordinal: &u32| near.contains(ordinal) && wanted.contains(*ordinal);
+    ordinals.iter().copied().filter(is_wanted)
+}
+
 impl From<&RoaringBitmap> for OrdinalSet {
     fn from(ordinals: &RoaringBitmap) -> Self {
         let mut words = vec![0; ordinals.max().map_or(0, |max| max as usize / 64 + 1)];

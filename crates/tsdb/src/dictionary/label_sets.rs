@@ -174,6 +174,11 @@ impl LabelSets {
         }
     }
 
+    /// Returns a number that depends on the memory of most fields.
+    pub(crate) fn prefetch(&self) -> usize {
+        self.len() ^ self.texts.n_pairs() as usize ^ usize::from(self.only_instance.is_some())
+    }
+
     /// Compares the label set at `index` with `labels`: by metric name, then by labels.
     pub(crate) fn cmp(&self, index: usize, labels: &Labels) -> Ordering {
         series_order(self.pairs_at(index), labels.iter())

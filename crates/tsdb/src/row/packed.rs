@@ -142,16 +142,13 @@ impl PackedRow {
         (0..self.n_ordinals()).filter(|index| self.has(*index))
     }
 
-    /// Loads the memory around the values at `index` into the cache of the processor. Each row has memory of its own, and a loop that
-    /// does nothing else waits for all of them at once.
-    pub(crate) fn prefetch<'r>(rows: impl Iterator<Item = &'r Self>, index: usize) {
-        let touch = |row: &Self| {
-            let byte = |place: usize| u32::from(row.bytes.get(place).copied().unwrap_or(0));
-            let n_lengths = row.n_ordinals().div_ceil(2);
-            let guess = n_lengths + (row.bytes.len() - n_lengths) * index / row.n_ordinals().max(1);
-            byte(index / 2) ^ byte(guess) ^ row.offsets.first().unwrap_or(&0)
-        };
-        std::hint::black_box(rows.map(touch).fold(0, |a, b| a ^ b));
+    /// Returns a number that depends on the memory around the value at `index`.
+    #[inline]
+    pub(crate) fn prefetch(&self, index: usize) -> usize {
+        let byte = |place: usize| u32::from(self.bytes.get(place).copied().unwrap_or(0));
+        let n_lengths = self.n_ordinals().div_ceil(2);
+        let guess = n_lengths + (self.bytes.len() - n_lengths) * index / self.n_ordinals().max(1);
+        (byte(index / 2) ^ byte(guess) ^ self.offsets.first().unwrap_or(&0)) as usize
     }
 
     pub(crate) fn cursor(&self) -> Cursor<'_> {

@@ -45,7 +45,9 @@ impl Table {
         let (first, rows) = (part.start as u32, &rows[part]);
         let mut ordinals = ordinals.peekable();
         if let Some(ordinal) = ordinals.peek() {
-            PackedRow::prefetch(rows.iter().map(|(_, row)| *row), *ordinal as usize);
+            // Each row has memory of its own, and a loop that does nothing else waits for all of them at once.
+            let loaded = rows.iter().map(|(_, row)| row.prefetch(*ordinal as usize));
+            std::hint::black_box(loaded.sum::<usize>());
         }
         let mut cursors: Vec<Cursor<'_>> = rows.iter().map(|(_, row)| row.cursor()).collect();
         let has_times = rows.iter().any(|(_, row)| row.has_times());

@@ -117,8 +117,8 @@ impl<'r> Cursor<'r> {
             .filter(may_have_rows)
     }
 
-    /// Calls `visit` with each segment and block that a query with this `view` needs, also the sealed ones, without reading them.
-    pub(crate) fn for_each_listed(
+    /// Calls `visit` with each segment and unsealed block that a query with this `view` needs, without reading them.
+    pub(crate) fn for_each_unsealed(
         self,
         view: &ReadView,
         mut visit: impl FnMut(Listed),
@@ -132,11 +132,20 @@ impl<'r> Cursor<'r> {
                 self.needed(&all).filter(known).for_each(&mut visit);
             }
         }
-        for volume in view.shelf.with_slots_in(slots) {
-            if volume.may_have(&*db.store, self.group) {
-                self.needed(&self.list(&volume.family)?)
-                    .for_each(&mut visit);
-            }
+        Ok(())
+    }
+
+    /// The same for the blocks in `volume`.
+    pub(crate) fn for_each_sealed(
+        self,
+        volume: &OpenVolume,
+        visit: impl FnMut(Listed),
+    ) -> Result<(), TsdbError> {
+        let has_series = |all: &GroupSelection| all.get(&volume.volume.dictionary).is_some();
+        if self.selection.is_none_or(has_series)
+            && volume.may_have(&*self.reader.db.store, self.group)
+        {
+            self.needed(&self.list(&volume.family)?).for_each(visit);
         }
         Ok(())
     }

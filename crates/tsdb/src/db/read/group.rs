@@ -3,7 +3,7 @@
 //! What is not sealed is read once. Volumes never change, so they can be read for a few series at a time, and again.
 use std::collections::BTreeMap;
 
-use model::{DynSort as _, GroupKey, GroupSlice, Labels, TimeRange, Timestamp, Windows};
+use model::{GroupKey, GroupSlice, Labels, TimeRange, Timestamp, Windows, sort_by_labels};
 
 use super::{
     cursor::{Unsealed, Wanted},
@@ -215,7 +215,7 @@ impl<'r> GroupRead<'r> {
         };
         for slice in merged.iter_mut().filter(|_| has_blocks) {
             // Blocks store buckets in an order of their own, which results must not show.
-            slice.series.dyn_sort_by(|a, b| a.labels.cmp(&b.labels));
+            sort_by_labels(&mut slice.series, |series| &series.labels);
         }
         Ok(merged)
     }

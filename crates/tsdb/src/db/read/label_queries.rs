@@ -1,9 +1,10 @@
 //! Queries for label names, label values and series.
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use model::{Labels, Matcher, SeriesQuery, TimeRange};
+use model::{Labels, Matcher, SeriesQuery, TimeRange, sort_by_labels};
 use roaring::RoaringBitmap;
 
+use super::select::Matches;
 use super::store_reader::ReadPurpose;
 use crate::{
     db::{
@@ -27,6 +28,14 @@ fn first_distinct<T: Ord>(mut items: Vec<T>, limit: usize) -> Vec<T> {
     items.dedup();
     items.truncate(limit);
     items
+}
+
+/// The same for label sets, which have a faster sort.
+fn first_series(mut series: Vec<Labels>, limit: usize) -> Vec<Labels> {
+    sort_by_labels(&mut series, |labels| labels);
+    series.dedup();
+    series.truncate(limit);
+    series
 }
 
 impl Tsdb {
@@ -170,7 +179,7 @@ impl Tsdb {
     /// An error of the store, or a damaged index.
     pub fn series(&self, query: &SeriesQuery) -> Result<Vec<Labels>, TsdbError> {
         let limit = query.limit.unwrap_or(usize::MAX);
-        let (mut groups, mut series) = (BTreeMap::new(), Vec::new());
+        let (mut matches, mut series) = (Matches::default(), Vec::new());
         let shelf = self.families.volumes.shelf();
         let all_series = [Vec::new()];
         let selectors = if query.selectors.is_empty() {
@@ -183,27 +192,27 @@ impl Tsdb {
             if self.times.has_active_data(query.range) {
                 self.find_active(
                     |index| Ok(matching(index, matchers)? - &index.dormant),
-                    &mut groups,
+                    &mut matches,
                 )?;
             }
             let indexes = self.indexes(&shelf, query.range);
             let indexes = indexes.map(|index| (index, periods_of(index, query.range)));
-            damage.extend(self.find_stored(matchers, indexes, &mut groups)?);
+            damage.extend(self.find_stored(matchers, indexes, &mut matches)?);
         }
         if let Some(error) = damage.pop() {
             return Err(error);
         }
-        for (group, selection) in groups {
+        for (group, selection) in matches.into_groups() {
             let labels =
                 self.reader(ReadPurpose::Query)
                     .series_labels(group, &selection, query.range)?;
             series.extend(labels.into_sets());
             // Keeps the list small while groups are added.
             if series.len() / 2 > limit {
-                series = first_distinct(series, limit);
+                series = first_series(series, limit);
             }
         }
-        Ok(first_distinct(series, limit))
+        Ok(first_series(series, limit))
     }
 
     /// Calls `f` with each stored index and its periods in `range`. An index that turns out to be corrupt is marked as damaged.

@@ -4,16 +4,19 @@ mod content;
 mod copies;
 mod floats;
 mod open_group;
+mod prefetch;
+mod sheets;
 mod sliding;
 mod stored_digest;
 
 use std::{
     borrow::Cow,
     collections::BTreeSet,
-    ops::Index,
     sync::{Arc, OnceLock},
 };
 
+use foldhash::fast::RandomState;
+use indexmap::IndexMap;
 use model::{
     GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash, Millis,
     SummaryOptions, TimeRange, Windows,
@@ -22,6 +25,7 @@ use parking_lot::Mutex;
 use roaring::RoaringBitmap;
 use smallvec::SmallVec;
 
+use self::sheets::Sheets;
 pub use self::{copies::Copies, floats::FloatReader, open_group::OpenGroup};
 use super::{
     group::{GroupRead, Needs},
@@ -48,31 +52,13 @@ pub struct PinnedSelection {
     db: Tsdb,
     selector: String,
     groups: PinnedGroups,
+    sheets: Sheets,
     range: TimeRange,
     view: ReadView,
 }
 
-/// The groups of a selection. A query looks each one up several times, mostly in their order.
-#[derive(Debug)]
-struct PinnedGroups {
-    /// Ascending.
-    keys: Vec<GroupKey>,
-    values: Vec<PinnedGroup>,
-}
-
-impl PinnedGroups {
-    fn get(&self, key: &GroupKey) -> Option<&PinnedGroup> {
-        Some(&self.values[self.keys.binary_search(key).ok()?])
-    }
-}
-
-impl Index<&GroupKey> for PinnedGroups {
-    type Output = PinnedGroup;
-
-    fn index(&self, key: &GroupKey) -> &PinnedGroup {
-        self.get(key).expect("the group is selected")
-    }
-}
+/// The groups of a selection, ascending. A query looks each one up several times.
+type PinnedGroups = IndexMap<GroupKey, PinnedGroup, RandomState>;
 
 #[derive(Debug)]
 struct PinnedGroup {
@@ -80,6 +66,8 @@ struct PinnedGroup {
     n_series: u64,
     /// A scraped group that was in memory. One that is created later has only dictionaries which the selection does not know.
     head: Option<Arc<Mutex<Group>>>,
+    /// Set for a pushed group if only volumes have selected series. Its other parts then do not matter.
+    is_only_sealed: bool,
     /// The samples of a pushed group, which were read for its summary.
     slice: OnceLock<Box<GroupSlice>>,
 }
@@ -98,22 +86,25 @@ impl Selection {
         if let Some(error) = self.errors.pop() {
             return Err(error);
         }
+        let sheets = Sheets::new(&self.db, self.sealed, self.range);
         let in_memory = self.db.head.groups.read();
         let pin = |(key, series): (GroupKey, GroupSelection)| {
             let group = PinnedGroup {
                 n_series: series.values().map(RoaringBitmap::len).sum(),
+                is_only_sealed: key.is_pushed() && sheets.cover(&series),
                 series,
                 head: in_memory.get(&key).cloned(),
                 slice: OnceLock::new(),
             };
             (key, group)
         };
-        let (keys, values) = self.groups.map(pin).unzip();
+        let groups = self.groups.map(pin).collect();
         drop(in_memory);
         Ok(PinnedSelection {
             db: self.db,
             selector: self.selector,
-            groups: PinnedGroups { keys, values },
+            groups,
+            sheets,
             range: self.range,
             view: self.view,
         })
@@ -123,12 +114,12 @@ impl Selection {
 impl PinnedSelection {
     /// Iterates over the groups with selected series, ascending.
     pub fn groups(&self) -> impl Iterator<Item = GroupKey> {
-        self.groups.keys.iter().copied()
+        self.groups.keys().copied()
     }
 
     /// Returns true if the range is short, and at most `max_series` series of a few targets are selected.
     pub fn is_small(&self, max_series: u64) -> bool {
-        let n_series = self.groups.values.iter().map(|group| group.n_series);
+        let n_series = self.groups.values().map(|group| group.n_series);
         let targets = self.groups().filter(|key| !key.is_pushed());
         self.range.end() - self.range.start() <= MAX_RANGE
             && targets.count() <= MAX_SMALL_TARGETS
@@ -175,7 +166,7 @@ impl PinnedSelection {
             (digest != 0).then_some(GroupContent::RunningDigest(digest))
         } else if options.with_running_digests
             && let Some(digest) =
-                self.intact(key, |reader| self.stored_digest(key, &group.series, reader))?
+                self.intact(key, |reader| self.stored_digest(key, group, reader))?
         {
             (digest != 0).then_some(GroupContent::RunningDigest(digest))
         } else if self.range.end() - self.range.start() > MAX_KEPT_RANGE {
@@ -353,7 +344,9 @@ impl PinnedSelection {
     ) {
         match &group.head {
             Some(head) => head.lock().dictionaries.iter().for_each(visit),
-            None if key.is_pushed() => self.db.head.for_each_dictionary(key, visit),
+            None if key.is_pushed() && !group.is_only_sealed => {
+                self.db.head.for_each_dictionary(key, visit)
+            }
             None => {}
         }
     }
@@ -374,7 +367,10 @@ impl PinnedSelection {
             }
         });
         for (id, ordinals) in series.iter().filter(|(id, _)| !in_memory.contains(id)) {
-            instances.extend(reader.stored_instances(key, *id, ordinals, self.range)?);
+            match self.sheets.group(&self.db, *id, key) {
+                Some(sealed) => instances.extend(sealed.instances()),
+                None => instances.extend(reader.stored_instances(key, *id, ordinals, self.range)?),
+            }
         }
         instances.sort_unstable();
         instances.dedup();

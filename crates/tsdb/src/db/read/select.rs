@@ -1,10 +1,10 @@
 //! Selecting: finds the series of each group in the indexes.
-use std::{borrow::Cow, collections::BTreeMap, sync::Arc, vec};
+use std::{borrow::Cow, sync::Arc, vec};
 
 use model::{Changes, DataVersion, GroupKey, GroupSlice, Matcher, TimeRange, Timestamp, Windows};
 use roaring::RoaringBitmap;
 
-pub(crate) use super::group_selection::GroupSelection;
+pub(crate) use super::group_selection::{GroupSelection, Matches};
 use super::{
     isolation::{Isolation, OpenReader},
     store_reader::ReadPurpose,
@@ -16,6 +16,7 @@ use crate::{
             families::{
                 Removals,
                 day_lookups::{Periods, periods_in, text_of},
+                found_series::{FoundSeries, OrdinalSets},
                 slots_around,
                 unsealed::FamilyList,
             },
@@ -29,7 +30,7 @@ use crate::{
     index::{ActiveIndex, SeriesRef, matching},
     recent_rows::RecentRows,
     table::RowRange,
-    volume::IndexId,
+    volume::{IndexId, Volume},
 };
 
 /// The groups selected by [`Tsdb::select`]. They are read during the iteration.
@@ -39,6 +40,8 @@ pub struct Selection {
     /// The matchers, as a key for caches.
     pub(crate) selector: String,
     pub(crate) groups: vec::IntoIter<(GroupKey, GroupSelection)>,
+    /// The same series, as far as volumes have them.
+    pub(crate) sealed: Vec<(Volume, Arc<FoundSeries>)>,
     pub(crate) range: TimeRange,
     pub(crate) view: ReadView,
     pub(crate) errors: Vec<TsdbError>,
@@ -192,20 +195,21 @@ impl Tsdb {
             dictionaries: isolation.dictionaries,
             reader: isolation.reader,
         };
-        let mut groups = BTreeMap::new();
+        let mut matches = Matches::default();
         let indexes = self
             .indexes(&view.shelf, range)
             .map(|index| (index, periods(index)));
-        self.find_active(|index| matching(index, matchers), &mut groups)?;
-        let mut errors = self.find_stored(matchers, indexes, &mut groups)?;
-        let losses = self
-            .damage
-            .losses(range, |group| groups.contains_key(&group));
-        errors.extend(losses);
+        self.find_active(|index| matching(index, matchers), &mut matches)?;
+        let mut errors = self.find_stored(matchers, indexes, &mut matches)?;
+        let sealed = std::mem::take(&mut matches.sealed);
+        let groups = matches.into_groups();
+        let is_selected = |group| groups.binary_search_by_key(&group, |(key, _)| *key).is_ok();
+        errors.extend(self.damage.losses(range, is_selected));
         Ok(Selection {
             db: self.clone(),
             selector: text_of(matchers),
-            groups: groups.into_iter().collect::<Vec<_>>().into_iter(),
+            groups: groups.into_iter(),
+            sealed,
             range,
             view,
             errors,
@@ -229,38 +233,32 @@ impl Tsdb {
         std::iter::once_with(list).flatten().flatten()
     }
 
-    /// Adds the active series that `select` returns to `groups`.
+    /// Adds the active series that `select` returns to `matches`.
     ///
     /// This must precede [`Self::find_stored`]: series move from the active index to that of a day, so that none is missed on its way.
     pub(crate) fn find_active(
         &self,
         select: impl FnOnce(&ActiveIndex) -> Result<RoaringBitmap, TsdbError>,
-        groups: &mut BTreeMap<GroupKey, GroupSelection>,
+        matches: &mut Matches,
     ) -> Result<(), TsdbError> {
         let index = self.head.index.read();
         let series: Vec<SeriesRef> = index.series_refs(&select(&index)?).collect();
         drop(index);
         // The series of a dictionary mostly follow each other.
-        let mut runs = Vec::from_iter(series.chunk_by(|a, b| a.dictionary == b.dictionary));
-        // Groups are read in this order, which is faster if their memory has it, too.
-        runs.sort_by_cached_key(|run| run[0].group);
-        for run in runs {
-            let selection = groups.entry(run[0].group).or_default();
-            let ordinals = selection.of_mut(run[0].dictionary);
-            let new = run.iter().map(|series| series.ordinal.0);
-            if ordinals.append(new.clone()).is_err() {
-                *ordinals |= RoaringBitmap::from_iter(new);
-            }
+        let mut sets = OrdinalSets::default();
+        for run in series.chunk_by(|a, b| a.dictionary == b.dictionary) {
+            let ordinals = sets.get(run.iter().map(|series| series.ordinal.0));
+            matches.add(run[0].group, run[0].dictionary, ordinals);
         }
         Ok(())
     }
 
-    /// Adds the series in `indexes` that match all of `matchers` to `groups`. Skips damaged indexes and returns their errors.
+    /// Adds the series in `indexes` that match all of `matchers` to `matches`. Skips damaged indexes and returns their errors.
     pub(crate) fn find_stored(
         &self,
         matchers: &[Matcher],
         indexes: impl Iterator<Item = (IndexId, Periods)>,
-        groups: &mut BTreeMap<GroupKey, GroupSelection>,
+        matches: &mut Matches,
     ) -> Result<Vec<TsdbError>, TsdbError> {
         let mut errors = Vec::new();
         let _stable = self.families.index_replacement.read();
@@ -274,11 +272,7 @@ impl Tsdb {
                 continue;
             }
             match self.families.series_in(index, periods, matchers) {
-                Ok(series) => {
-                    for ((group, dictionary), ordinals) in &*series {
-                        *groups.entry(*group).or_default().of_mut(*dictionary) |= ordinals;
-                    }
-                }
+                Ok(found) => matches.add_all(index, found),
                 Err(error) if error.kind() == ErrorKind::Corrupt => {
                     self.damage.mark_index_damaged(index, &error);
                     errors.push(error);

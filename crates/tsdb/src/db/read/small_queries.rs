@@ -1,7 +1,6 @@
 //! Recognizes queries that are cheap enough to run on the thread that received them. They take some tens of
 //! microseconds and read mostly from memory; waking another thread would take longer.
 use model::{MatchOp, Matcher, Millis, SeriesQuery, TimeRange};
-use roaring::RoaringBitmap;
 
 use crate::{
     db::{
@@ -53,10 +52,7 @@ impl Tsdb {
             periods(index, range),
             matchers,
         ) {
-            Some(series) => {
-                series.len() as u64 <= MAX_SERIES
-                    && series.values().map(RoaringBitmap::len).sum::<u64>() <= n
-            }
+            Some(found) => found.series.len() as u64 <= MAX_SERIES && found.n_series <= n,
             None => {
                 matchers.iter().all(is_look_up)
                     && self

@@ -7,6 +7,7 @@ use crate::{
     block::{
         Detail, OrdinalSet, PackedRows,
         summary::{self, HourlySummary},
+        wanted_among,
     },
     db::state::{
         damage::{MISSING_CHUNK, unless_corrupt},
@@ -191,11 +192,7 @@ impl StoreReader<'_> {
 
 /// Returns the number of rows for each edge of a window from which on thinning the `wanted` columns of `block` saves time.
 fn min_rows_per_edge(block: &StoredBlock, wanted: &RoaringBitmap) -> usize {
-    let mut selected = block
-        .head
-        .ordinals
-        .iter()
-        .filter(|ordinal| wanted.contains(**ordinal));
+    let mut selected = wanted_among(&block.head.ordinals, wanted);
     if wanted.len() > FEW_COLUMNS as u64 && selected.nth(FEW_COLUMNS).is_some() {
         MIN_ROWS_PER_EDGE_OF_MANY
     } else {

@@ -1,7 +1,9 @@
 //! The column families of the store. Changes to segments, blocks and indexes go through here, which invalidates the caches afterwards,
 //! before the data leaves its previous place.
 pub(crate) mod day_lookups;
+pub(crate) mod found_series;
 pub(crate) mod head_cache;
+pub(crate) mod sheet;
 pub(crate) mod unsealed;
 pub(crate) mod window_cache;
 pub(crate) mod written_days;
@@ -152,11 +154,12 @@ impl Families {
             return Ok(());
         }
         let families: BTreeSet<&str> = batch.changes().map(|(family, _)| family).collect();
-        let (mut days, mut groups, mut watched) = (Vec::new(), Vec::new(), Vec::new());
+        let (mut indexes, mut groups, mut watched) = (Vec::new(), Vec::new(), Vec::new());
         for family in families {
             watched.extend(self.note_write(family));
             self.ensure(family)?;
-            days.extend(FamilyKind::Index.span_of(family));
+            indexes.extend(FamilyKind::Index.span_of(family).map(IndexId::Day));
+            indexes.extend(Volume::of_family(family).map(IndexId::Volume));
             if FamilyKind::Segments.includes(family)
                 || FamilyKind::Blocks.includes(family)
                 || Volume::of_family(family).is_some()
@@ -176,11 +179,12 @@ impl Families {
             batch.put(META, WrittenDays::key(day), []);
         }
         let written = self.store.write(batch);
-        for day in days {
-            self.day_lookups.invalidate(IndexId::Day(day));
-        }
         for (family, group) in groups {
             self.head_cache.invalidate(&family, group);
+        }
+        // Afterwards, since the sheets of a volume are made of heads.
+        for index in indexes {
+            self.day_lookups.invalidate(index);
         }
         Ok(written?)
     }

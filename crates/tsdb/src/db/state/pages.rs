@@ -217,6 +217,7 @@ fn without_places((key, value): Entry) -> Entry {
 }
 
 /// Where the store has a chunk or a summary.
+#[derive(Debug)]
 pub(crate) enum Address {
     /// In an entry of its own.
     Key(Vec<u8>),

@@ -11,6 +11,7 @@ pub(super) mod graft;
 mod inventory;
 mod pieces;
 mod random;
+mod sheets;
 mod timelines;
 
 const HOUR: i64 = 3_600_000;

@@ -8,6 +8,7 @@
 //!
 //! Sealed and received blocks store their share of the digest, so that comparing an import decodes none of its samples.
 //! Only a receiver that may be repairing damage reads the columns of such blocks, to leave out the damaged ones.
+use roaring::RoaringBitmap;
 use std::{
     collections::{BTreeMap, BTreeSet},
     hash::BuildHasher as _,
@@ -250,7 +251,10 @@ impl Digester<'_> {
                 Part::Head if self.group.is_pushed() => {
                     for table in cursor.read_whole(Part::Head)? {
                         let ordinals = table.columns.iter().map(|column| column.ordinal.0);
-                        let selection = GroupSelection::of(table.dictionary, ordinals.collect());
+                        let selection = GroupSelection::of(
+                            table.dictionary,
+                            RoaringBitmap::from_iter(ordinals),
+                        );
                         self.add_samples(
                             table,
                             &self.reader.series_labels(self.group, &selection, all)?,

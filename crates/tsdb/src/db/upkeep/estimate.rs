@@ -6,14 +6,13 @@ mod compression;
 mod quota;
 mod savings;
 
-use std::collections::BTreeMap;
-
 use model::{DynSort as _, GroupKey, Matcher, Millis, Shard};
 use roaring::RoaringBitmap;
 
 use self::{quota::Quota, savings::Savings};
 use crate::{
     db::Tsdb,
+    db::read::select::Matches,
     error::TsdbError,
     index::matching,
     keys::FamilyKind,
@@ -95,9 +94,9 @@ impl Tsdb {
         selectors: &[Vec<Matcher>],
     ) -> Result<Option<DiskShare>, TsdbError> {
         for matchers in selectors {
-            let mut groups = BTreeMap::new();
-            self.find_active(|index| matching(index, matchers), &mut groups)?;
-            if groups.keys().any(|group| wanted(group.shard())) {
+            let mut matches = Matches::default();
+            self.find_active(|index| matching(index, matchers), &mut matches)?;
+            if matches.keys().any(|group| wanted(group.shard())) {
                 return Ok(None);
             }
         }

@@ -15,7 +15,11 @@ use crate::{
     block::{BlockHead, deleted},
     db::{
         Tsdb,
-        read::{select::GroupSelection, series_labels::SeriesLabels, store_reader::ReadPurpose},
+        read::{
+            select::{GroupSelection, Matches},
+            series_labels::SeriesLabels,
+            store_reader::ReadPurpose,
+        },
         state::{
             commit::Change,
             stored_block::{HEAD, StoredBlock},
@@ -72,21 +76,21 @@ impl Tsdb {
         let Some(range) = ranges.reduce(TimeRange::union) else {
             return Ok(BTreeSet::new());
         };
-        let mut groups: BTreeMap<GroupKey, GroupSelection> = BTreeMap::new();
+        let mut matches = Matches::default();
         let (mut damage, no_volumes) = (Vec::new(), Shelf::default());
         for tombstone in tombstones.values() {
             for matchers in &tombstone.selectors {
-                self.find_active(|index| matching(index, matchers), &mut groups)?;
+                self.find_active(|index| matching(index, matchers), &mut matches)?;
                 let days = self.indexes(&no_volumes, tombstone.range);
                 let days = days.map(|index| (index, None));
-                damage.extend(self.find_stored(matchers, days, &mut groups)?);
+                damage.extend(self.find_stored(matchers, days, &mut matches)?);
             }
         }
         if let Some(error) = damage.pop() {
             // A damaged index may hide series that must be cleaned.
             return Err(error);
         }
-        let mut families = BTreeSet::new();
+        let (groups, mut families) = (matches.into_groups(), BTreeSet::new());
         for (group, selection) in &groups {
             self.flush_group(*group)?;
             let labels = self

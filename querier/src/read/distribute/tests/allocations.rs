@@ -46,7 +46,7 @@ fn n_allocations(n_targets: u64) -> u64 {
 }
 
 #[test]
-fn a_further_target_in_the_head_takes_at_most_eight_allocations() {
+fn a_further_target_in_the_head_takes_at_most_six_allocations() {
     let per_target = (n_allocations(1500) - n_allocations(500)) as f64 / 1000.0;
-    assert!(per_target <= 8.0, "{per_target}");
+    assert!(per_target <= 6.0, "{per_target}");
 }

@@ -6,6 +6,7 @@ use store::{KeyRange, Scan};
 
 use super::Cursor;
 use crate::{
+    block::wanted_among,
     db::{
         EXPLICIT_BEFORE,
         read::store_reader::ReadPurpose,
@@ -167,10 +168,8 @@ impl<'r> Cursor<'r> {
         slots.overlaps(RowRange::Times(self.times()).slots_of(self.group))
             && self.selection.is_none_or(|selection| {
                 selection.get(&id.dictionary).is_some_and(|wanted| {
-                    ordinals
-                        .iter()
-                        .flat_map(|all| &**all)
-                        .any(|ordinal| wanted.contains(*ordinal))
+                    let all = ordinals.as_deref().unwrap_or_default();
+                    wanted_among(all, wanted).next().is_some()
                 })
             })
             && self

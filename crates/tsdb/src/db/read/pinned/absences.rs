@@ -30,8 +30,7 @@ impl PinnedSelection {
 
     /// Iterates over the selected groups whose newest visible row follows a gap, with this row.
     fn rows_after_gaps(&self) -> impl Iterator<Item = (GroupKey, HeadRow)> {
-        let groups = self.groups.keys.iter().zip(&self.groups.values);
-        groups.filter_map(|(key, group)| {
+        self.groups.iter().filter_map(|(key, group)| {
             let head = group.head.as_ref()?.lock();
             let rows = self.view.head_of(&head);
             let newest = rows.last()?;

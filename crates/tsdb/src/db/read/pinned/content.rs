@@ -11,7 +11,10 @@ use crate::{
             head::{may_reach, rows_unless_after},
             store_reader::StoreReader,
         },
-        state::families::head_cache::{Listed, ListedBlock},
+        state::families::{
+            head_cache::{Listed, ListedBlock},
+            slots_around,
+        },
     },
     error::TsdbError,
     table::RowRange,
@@ -51,17 +54,13 @@ impl PinnedSelection {
     ) -> Result<bool, TsdbError> {
         let is_in_head = match &group.head {
             Some(head) => may_reach(&self.view.head_of(&head.lock()), self.range),
-            None => self.db.head.may_reach(key, self.range),
+            None => !group.is_only_sealed && self.db.head.may_reach(key, self.range),
         };
         if is_in_head {
             return Ok(true);
         }
-        let (cursor, mut reaches) = (reader.cursor(key, RowRange::Times(self.range)), false);
-        cursor
-            .selecting(&group.series)
-            .for_each_listed(&self.view, |block| {
-                reaches |= block.bounds().overlaps(self.range);
-            })?;
+        let mut reaches = false;
+        self.for_each_block((key, group), self.range, reader, |_| reaches = true)?;
         Ok(reaches)
     }
 
@@ -122,10 +121,14 @@ impl PinnedSelection {
             sources.extend((!rows.is_empty()).then_some(Source::Head(rows)));
             reaches = may_reach(&head, range);
         }
-        cursor.for_each_listed(&self.view, |block| {
+        let mut add = |block: Listed| {
             reaches |= block.bounds().overlaps(range);
             sources.push(Source::Block(block));
-        })?;
+        };
+        cursor.for_each_unsealed(&self.view, &mut add)?;
+        for volume in self.view.shelf.with_slots_in(slots_around(times)) {
+            cursor.for_each_sealed(volume, &mut add)?;
+        }
         if !reaches {
             return Ok((Vec::new(), true));
         }

@@ -41,18 +41,14 @@ impl<'w> Copies<'w> {
             (recent.writer_since(self.first_slot)).filter(|writer| self.writers.contains(writer))
         };
 
-        let all = &mut selection.groups;
-        let mut keys = std::mem::take(&mut all.keys).into_iter();
-        all.values.retain(|group| {
-            let key = keys.next().expect("each group has a key");
-            if self.groups.contains(&key) {
+        selection.groups.retain(|key, group| {
+            if self.groups.contains(key) {
                 return false;
             }
             let Some(writer) = writer_of(group) else {
-                all.keys.push(key);
                 return true;
             };
-            self.groups.insert(key);
+            self.groups.insert(*key);
             self.needed.insert(writer);
             false
         });

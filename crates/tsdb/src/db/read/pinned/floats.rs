@@ -14,7 +14,7 @@ use roaring::RoaringBitmap;
 use smallvec::SmallVec;
 
 use self::{blocks::BlockReader, series::SeriesBuffers};
-use super::{PinnedGroup, PinnedSelection, sliding};
+use super::{PinnedGroup, PinnedSelection, prefetch::GROUPS_AT_ONCE, sheets::Block, sliding};
 use crate::{
     block::FloatColumn,
     db::{
@@ -24,18 +24,20 @@ use crate::{
             select::GroupSelection,
             store_reader::{ReadPurpose, StoreReader},
         },
-        state::families::head_cache::Listed,
+        state::{
+            families::{head_cache::ListedBlock, sheet::SheetBlock},
+            volumes::OpenVolume,
+        },
     },
     dictionary::{Dictionary, Reducer},
     group::{Group, HeadRow},
-    keys::FamilyKind,
-    row::{DictionaryId, Ordinal, PackedRow},
-    table::{RowRange, Table},
+    row::{DictionaryId, Ordinal},
+    table::Table,
     thin::MIN_ROWS_PER_EDGE,
 };
 
 /// More series of a group share the costs of a merge.
-const MAX_SERIES: u64 = 32;
+pub(super) const MAX_SERIES: u64 = 32;
 /// Bounds the decoded samples of a group: the product of its series and the hours of the range.
 const MAX_SERIES_HOURS: u64 = 512;
 /// The same for a query with so few steps that thinning saves most of the decoding.
@@ -55,7 +57,7 @@ pub struct FloatReader<'p> {
     reducer: Reducer,
     series: SeriesBuffers,
     head: HeadCopy,
-    blocks: Vec<Listed>,
+    blocks: Vec<Block<'p>>,
     block_reader: BlockReader<'p>,
 }
 
@@ -116,7 +118,22 @@ impl PinnedSelection {
     }
 }
 
-impl FloatReader<'_> {
+impl<'p> FloatReader<'p> {
+    /// Passes what [`Self::read`] returns for each of the groups `keys` to `visit`.
+    ///
+    /// # Errors
+    /// The first one of `visit`.
+    pub fn read_all<E>(
+        &mut self,
+        keys: &[GroupKey],
+        mut visit: impl FnMut(Option<&[Series]>) -> Result<(), E>,
+    ) -> Result<(), E> {
+        keys.chunks(GROUPS_AT_ONCE).try_for_each(|keys| {
+            self.pinned.prefetch_samples(keys, self.latest);
+            keys.iter().try_for_each(|key| visit(self.read(*key)))
+        })
+    }
+
     /// Returns those series of a group that have samples in the range, with their staleness markers. Returns `None` if the group needs a
     /// merge, or cannot be read. [`PinnedSelection::open`] then has the series or the error.
     pub fn read(&mut self, key: GroupKey) -> Option<&[Series]> {
@@ -142,8 +159,7 @@ impl FloatReader<'_> {
             self.find_parts(current, None, &mut blocks)?;
         }
 
-        let is_compacted = group.n_series > 1
-            && (blocks.iter()).any(|block| !FamilyKind::Segments.includes(&block.family));
+        let is_compacted = group.n_series > 1 && !blocks.iter().all(Block::is_segment);
         self.append_blocks(current, &mut blocks)?;
         self.blocks = blocks;
         self.append_head(current)?;
@@ -159,30 +175,22 @@ impl FloatReader<'_> {
         &mut self,
         current: Current<'_>,
         latest: Option<Timestamp>,
-        blocks: &mut Vec<Listed>,
+        blocks: &mut Vec<Block<'p>>,
     ) -> Option<()> {
-        let (
-            Current {
-                key,
-                selection,
-                reader,
-                ..
-            },
-            range,
-        ) = (current, self.pinned.range);
-        let n_series = current.group.n_series as usize;
+        let (key, group, range) = (current.key, current.group, self.pinned.range);
+        let n_series = group.n_series as usize;
         self.series
-            .begin(!key.is_pushed(), selection.len() > 1, n_series);
+            .begin(!key.is_pushed(), group.series.len() > 1, n_series);
         self.copy_head(current, latest)?;
 
         let start = self.head.skipped_until.unwrap_or(range.start());
         let range = TimeRange::between(start, range.end());
-        let cursor = reader
-            .cursor(key, RowRange::Times(range))
-            .selecting(selection);
         blocks.clear();
-        let add = |block: Listed| blocks.extend(block.bounds().overlaps(range).then_some(block));
-        cursor.for_each_listed(&self.pinned.view, add).ok()
+        let add = |block| blocks.push(block);
+        (self
+            .pinned
+            .for_each_block((key, group), range, current.reader, add))
+        .ok()
     }
 
     fn copy_head(&mut self, current: Current<'_>, latest: Option<Timestamp>) -> Option<()> {
@@ -192,7 +200,7 @@ impl FloatReader<'_> {
         copy.samples.clear();
         copy.histograms.clear();
         copy.tables.clear();
-        if current.key.is_pushed() {
+        if current.key.is_pushed() && !current.group.is_only_sealed {
             let (key, range) = (current.key, self.pinned.range);
             head.read_pushed_head(
                 key,
@@ -238,9 +246,6 @@ impl FloatReader<'_> {
         self.head.skipped_until = header.map(|header| header.at.min(header.slot));
         let rows = rows[last.unwrap_or(0)..].iter();
         let rows = rows.filter(|row| range.contains(row.header.at));
-        if let Some(first) = current.selection.values().find_map(RoaringBitmap::min) {
-            PackedRow::prefetch(rows.clone().map(|row| &row.values), first as usize);
-        }
         for row in rows {
             let Some(dictionary) = group.dictionary(row.values.dictionary()) else {
                 continue;
@@ -284,10 +289,10 @@ impl FloatReader<'_> {
     }
 
     /// Appends `blocks`, and leaves the list empty.
-    fn append_blocks(&mut self, current: Current<'_>, blocks: &mut Vec<Listed>) -> Option<()> {
+    fn append_blocks(&mut self, current: Current<'_>, blocks: &mut Vec<Block<'p>>) -> Option<()> {
         let key = current.key;
-        blocks.sort_unstable_by_key(|block| block.slots.start());
-        let slots = blocks.iter().map(|block| block.slots);
+        blocks.sort_unstable_by_key(|block| block.slots().start());
+        let slots = blocks.iter().map(Block::slots);
         let slots = slots.chain(self.head.first_slot.map(TimeRange::at));
         // In a pushed group, only the samples of each series must follow each other.
         if !key.is_pushed() && !slots.is_sorted_by(|a, b| a.end() < b.start()) {
@@ -295,21 +300,46 @@ impl FloatReader<'_> {
         }
 
         let n_blocks = blocks.len();
-        for listed in blocks.drain(..) {
-            let block = (self.block_reader).open(
-                (&listed, n_blocks),
-                self.pinned.range,
-                &mut self.series,
-            )?;
-            let id = listed.id.dictionary;
-            let wanted =
-                SmallVec::<[u32; 8]>::from_iter(current.selection.get(&id).into_iter().flatten());
-            for chunk in block.chunks_with(&wanted) {
-                self.load_labels(current, id)?;
-                let append =
-                    |column: FloatColumn<'_>| self.series.append_floats(id, &column).map(drop);
-                (self.block_reader).read((&listed, &block), chunk, &wanted, append)?;
+        blocks.drain(..).try_for_each(|block| match block {
+            Block::Listed(listed) => self.append_listed(current, &listed, n_blocks),
+            Block::InSheet(volume, block) => self.append_from_sheet(volume, block),
+        })
+    }
+
+    /// Appends one of the `n_blocks` of a group, by its head.
+    fn append_listed(
+        &mut self,
+        current: Current<'_>,
+        listed: &ListedBlock,
+        n_blocks: usize,
+    ) -> Option<()> {
+        let (id, range) = (listed.id.dictionary, self.pinned.range);
+        let block = (self.block_reader).open((listed, n_blocks), range, &mut self.series)?;
+        let wanted =
+            SmallVec::<[u32; 8]>::from_iter(current.selection.get(&id).into_iter().flatten());
+        for chunk in block.head.parts_with(&wanted) {
+            self.load_labels(current, id)?;
+            let append = |column: FloatColumn<'_>| self.series.append_floats(id, &column).map(drop);
+            (self.block_reader).read((listed, &block), chunk, &wanted, append)?;
+        }
+        Some(())
+    }
+
+    fn append_from_sheet(&mut self, volume: &OpenVolume, block: SheetBlock<'_>) -> Option<()> {
+        let (id, range, wanted) = (
+            volume.volume.dictionary,
+            self.pinned.range,
+            block.group.ordinals(),
+        );
+        let rows = (self.series).add_part(|times| Some(block.read_times(range, times)))?;
+        if !self.series.has_dictionary(id) {
+            for (ordinal, labels) in wanted.iter().zip(block.group.labels()) {
+                self.series.define(id, *ordinal, labels.clone());
             }
+        }
+        for chunk in block.chunks() {
+            let append = |column: FloatColumn<'_>| self.series.append_floats(id, &column).map(drop);
+            (self.block_reader).read_chunk((&volume.family, id), chunk, &rows, wanted, append)?;
         }
         Some(())
     }

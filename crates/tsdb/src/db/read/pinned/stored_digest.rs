@@ -10,12 +10,11 @@ use std::{hash::Hash as _, sync::Arc};
 use model::GroupKey;
 use xxhash_rust::xxh3::Xxh3Default;
 
-use super::PinnedSelection;
+use super::{PinnedGroup, PinnedSelection};
 use crate::{
     db::{
         read::{
             cursor::{Cursor, Unsealed, Wanted},
-            select::GroupSelection,
             series_labels::SeriesLabels,
             store_reader::StoreReader,
         },
@@ -32,9 +31,10 @@ impl PinnedSelection {
     pub(super) fn stored_digest(
         &self,
         key: GroupKey,
-        series: &GroupSelection,
+        group: &PinnedGroup,
         reader: &StoreReader<'_>,
     ) -> Result<Option<u64>, TsdbError> {
+        let series = &group.series;
         let cursor = reader
             .cursor(key, RowRange::Times(self.range))
             .selecting(series);
@@ -53,12 +53,14 @@ impl PinnedSelection {
             {
                 return Ok(None);
             }
-            shares.extend(
-                cursor
-                    .listed(&open.family)?
-                    .filter_map(|block| block.digest),
-            );
+            self.for_each_sealed(open, (key, cursor), self.range, |block| {
+                shares.extend(block.digest());
+            })?;
         }
+        if group.is_only_sealed {
+            return Ok(shares.into_iter().reduce(u64::wrapping_add));
+        }
+
         let mut blocks = Vec::new();
         for family in self
             .db

@@ -1,5 +1,5 @@
 //! Caches look-ups in the indexes of days and volumes, which rules and dashboards repeat much more often than these indexes change.
-use std::{cell::Cell, collections::BTreeSet, fmt::Write as _, sync::Arc};
+use std::{cell::Cell, collections::BTreeSet, fmt::Write as _, hash::Hash as _, sync::Arc};
 
 use foldhash::HashMap;
 use model::{GroupKey, InstanceHash, Labels, Matcher, TimeRange};
@@ -7,18 +7,20 @@ use parking_lot::RwLock;
 use quick_cache::{Weighter, sync::Cache};
 use roaring::RoaringBitmap;
 use smallvec::SmallVec;
+use xxhash_rust::xxh3::Xxh3Default;
 
-use super::{Families, slots_around};
+use super::{Families, found_series::FoundSeries, sheet::Sheet, slots_around};
 use crate::{
     error::TsdbError,
-    index::{DayIndex, Ids, LabelColumn, Postings as _, SeriesSet, matching_by, unlike_empty},
+    index::{DayIndex, Ids, LabelColumn, Postings as _, matching_by, unlike_empty},
     keys::FamilyKind,
     row::DictionaryId,
     volume::IndexId,
 };
 
-/// The sizes of the caches in bytes. The first three have an item for each selected group, and are [scaled](DayLookups::scale).
-const SERIES_BYTES: u64 = 16 << 20;
+/// The sizes of the caches in bytes. The first four have an item for each selected group, and are [scaled](DayLookups::scale).
+const SERIES_BYTES: u64 = 8 << 20;
+const SHEETS_BYTES: u64 = 16 << 20;
 const LABELS_BYTES: u64 = 16 << 20;
 const INSTANCES_BYTES: u64 = 8 << 20;
 const POSTINGS_BYTES: u64 = 4 << 20;
@@ -54,7 +56,7 @@ pub(crate) struct DayLookups {
     versions: RwLock<HashMap<IndexId, u64>>,
     /// The series that a selector matches.
     #[educe(Default = Cache::with_weighter(N_EXPECTED, SERIES_BYTES, Bytes))]
-    series: Cache<Key, Arc<SeriesSet>, Bytes>,
+    series: Cache<Key, Arc<FoundSeries>, Bytes>,
     /// The same for one matcher, or for some periods. The panels of a dashboard share most of theirs, and those of common labels take longest.
     #[educe(Default = Cache::with_weighter(N_EXPECTED, POSTINGS_BYTES, Bytes))]
     postings: Cache<Key, Arc<MatcherIds>, Bytes>,
@@ -70,6 +72,9 @@ pub(crate) struct DayLookups {
     /// Their distinct instances, which take much less space.
     #[educe(Default = Cache::with_weighter(N_EXPECTED, INSTANCES_BYTES, Bytes))]
     pub(crate) instances: Cache<Ordinals, Instances, Bytes>,
+    /// The sheets of the series that were found in a volume, by the [ID](FoundSeries::id) of these and by their number.
+    #[educe(Default = Cache::with_weighter(N_EXPECTED, SHEETS_BYTES, Bytes))]
+    pub(crate) sheets: Cache<(u128, usize), Arc<Sheet>, Bytes>,
     /// The digests of some columns in unsealed blocks, by a hash of the blocks and ordinals.
     #[educe(Default = Cache::new(MAX_DIGESTS))]
     pub(crate) digests: Cache<u128, Option<u64>>,
@@ -85,12 +90,15 @@ struct MatcherIds {
 #[derive(Clone)]
 pub(crate) struct Bytes;
 
-impl Weighter<Key, Arc<SeriesSet>> for Bytes {
-    fn weight(&self, (.., text): &Key, series: &Arc<SeriesSet>) -> u64 {
-        let sizes = series
-            .values()
-            .map(|ordinals| OVERHEAD_BYTES + ordinals.serialized_size());
-        (OVERHEAD_BYTES + text.len() + sizes.sum::<usize>()) as u64
+impl Weighter<Key, Arc<FoundSeries>> for Bytes {
+    fn weight(&self, (.., text): &Key, found: &Arc<FoundSeries>) -> u64 {
+        (OVERHEAD_BYTES + text.len() + found.n_bytes) as u64
+    }
+}
+
+impl<K> Weighter<K, Arc<Sheet>> for Bytes {
+    fn weight(&self, _: &K, sheet: &Arc<Sheet>) -> u64 {
+        (OVERHEAD_BYTES + sheet.n_bytes()) as u64
     }
 }
 
@@ -130,6 +138,7 @@ impl DayLookups {
     /// Sets the sizes of the caches that grow with the number of groups to a multiple of the initial ones.
     pub(super) fn scale(&self, factor: u64) {
         self.series.set_capacity(factor * SERIES_BYTES);
+        self.sheets.set_capacity(factor * SHEETS_BYTES);
         self.labels.set_capacity(factor * LABELS_BYTES);
         self.instances.set_capacity(factor * INSTANCES_BYTES);
     }
@@ -140,7 +149,7 @@ impl DayLookups {
         index: IndexId,
         periods: Periods,
         matchers: &[Matcher],
-    ) -> Option<Arc<SeriesSet>> {
+    ) -> Option<Arc<FoundSeries>> {
         self.series
             .get(&self.key(index, periods, text_of(matchers)))
     }
@@ -195,11 +204,13 @@ impl Families {
         index: IndexId,
         periods: Periods,
         matchers: &[Matcher],
-    ) -> Result<Arc<SeriesSet>, TsdbError> {
+    ) -> Result<Arc<FoundSeries>, TsdbError> {
         let key = self.day_lookups.key(index, periods, text_of(matchers));
         self.day_lookups.series.get_or_insert_with(&key, || {
             let ids = self.within(index, periods, self.ids_in(index, matchers)?)?;
-            self.index(index).series(&ids).map(Arc::new)
+            let (series, mut id) = (self.index(index).series(&ids)?, Xxh3Default::new());
+            key.hash(&mut id);
+            Ok(Arc::new(FoundSeries::new(id.digest128(), &series)))
         })
     }
 

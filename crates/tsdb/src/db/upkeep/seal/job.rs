@@ -11,6 +11,7 @@ use store::{Batch, Entry, KeyRange};
 use super::group::GroupSealer;
 use crate::{
     codec::{DecodeError, Reader, open, put_uvarint, put_varint, seal},
+    db::read::select::Matches,
     db::{
         Tsdb,
         read::store_reader::ReadPurpose,
@@ -186,13 +187,13 @@ impl Job {
         if let Some(old) =
             old.filter(|old| old.days() == self.volume.days() && self.since.is_none())
         {
-            let (tombstones, mut with_deleted) = (db.tombstones.current(), BTreeMap::new());
+            let (tombstones, mut with_deleted) = (db.tombstones.current(), Matches::default());
             let concerning = tombstones.values().filter(|t| t.concerns(old));
             for matchers in concerning.flat_map(|tombstone| &tombstone.selectors) {
                 let index = [(IndexId::Volume(old), None)].into_iter();
                 damage.extend(db.find_stored(matchers, index, &mut with_deleted)?);
             }
-            self.predecessor = Some((old.family(), with_deleted.into_keys().collect()));
+            self.predecessor = Some((old.family(), with_deleted.keys().collect()));
         }
         damage.pop().map_or(Ok(()), Err)
     }

@@ -4,7 +4,7 @@ use store::{Borrowed, Store};
 
 use super::{head_scan::HeadScans, series::SeriesBuffers};
 use crate::{
-    block::{ChainBuffers, Detail, FloatBlock, FloatColumn, PageId},
+    block::{ChainBuffers, Columns, Detail, FloatBlock, FloatColumn, PageId, RowWindow},
     db::state::{
         families::head_cache::{KeptHead, ListedBlock},
         pages::Address,
@@ -69,28 +69,50 @@ impl<'s> BlockReader<'s> {
         wanted: &[u32],
         visit: impl FnMut(FloatColumn<'_>) -> Option<()>,
     ) -> Option<()> {
+        let FloatBlock { head, rows } = block;
         let Some(number) = chunk else {
-            return block.read(None, wanted, &mut self.buffers, visit);
+            return Columns::of_head(head)?.read(rows, wanted, &mut self.buffers, visit);
         };
-        let (store, volume) = (self.store, listed.id.dictionary);
-        let get = |key: Vec<u8>| store.get_borrowed(&listed.family, &key).ok().flatten();
+        let address = Address::of(listed.id, head, number, Detail::Samples)?;
+        let chunk = (&address, head.chunk_ordinals(number));
+        self.read_chunk(
+            (&listed.family, listed.id.dictionary),
+            chunk,
+            rows,
+            wanted,
+            visit,
+        )
+    }
+
+    /// The same for the chunk at `address`, whose columns have `ordinals` in `dictionary`.
+    pub(super) fn read_chunk(
+        &mut self,
+        (family, dictionary): (&str, DictionaryId),
+        (address, ordinals): (&Address, &[u32]),
+        rows: &RowWindow,
+        wanted: &[u32],
+        visit: impl FnMut(FloatColumn<'_>) -> Option<()>,
+    ) -> Option<()> {
+        let store = self.store;
+        let get = |key: &[u8]| store.get_borrowed(family, key).ok().flatten();
         let own;
-        let chunk = match Address::of(listed.id, block.head(), number, Detail::Samples)? {
+        let chunk = match address {
             Address::Key(key) => {
                 own = get(key)?;
                 &**own
             }
             Address::Page(place) => {
-                let is_wanted = |(id, page, _): &(_, _, _)| (*id, *page) == (volume, place.page);
+                let is_wanted =
+                    |(id, page, _): &(_, _, _)| (*id, *page) == (dictionary, place.page);
                 if !self.pages.iter().any(is_wanted) {
-                    self.pages.retain(|(id, ..)| *id != volume);
+                    self.pages.retain(|(id, ..)| *id != dictionary);
                     self.pages
-                        .push((volume, place.page, get(place.page.key())?));
+                        .push((dictionary, place.page, get(&place.page.key())?));
                 }
                 let (.., page) = self.pages.iter().find(|one| is_wanted(one))?;
-                page.get(place.bytes)?
+                page.get(place.bytes.clone())?
             }
         };
-        block.read(Some((number, chunk)), wanted, &mut self.buffers, visit)
+        Columns::of_chunk(chunk, ordinals)?.read(rows, wanted, &mut self.buffers, visit)
     }
 }
