@@ -221,14 +221,22 @@ impl Evaluator<'_> {
         sink: &mut Sink<'_>,
         evaluate: impl FnOnce(&mut Sink<'_>) -> EvalResult,
     ) -> EvalResult {
+        let send_all = |sink: &mut Sink<'_>| {
+            evaluate(sink)?;
+            self.visit_partials(Some(cut), grid, 1, |state| {
+                sink(EvalSeries::of_state(state))
+            })
+        };
+        if self.plan.order != ResultOrder::ByOperators {
+            return send_all(sink);
+        }
+
         let mut all = Vec::new();
-        let mut add = |series| {
+        send_all(&mut |series| {
             all.push(series);
             Ok(())
-        };
-        evaluate(&mut add)?;
-        self.visit_partials(Some(cut), grid, 1, |state| add(EvalSeries::of_state(state)))?;
-        // The order must not show where a series was evaluated.
+        })?;
+        // The order of the result must not show where a series was evaluated.
         sort_by_labels(&mut all, |series| &series.labels);
         all.into_iter().try_for_each(sink)
     }
