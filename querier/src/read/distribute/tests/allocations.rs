@@ -1,9 +1,12 @@
 //! Counts the work for each target, which the profile of a query over thousands of pods does not show.
 use super::*;
 
-/// Returns the number of allocations that `count(up)` takes over `n_targets` in the head.
-fn n_allocations(n_targets: u64) -> u64 {
-    let db = Tsdb::open(Arc::new(MemoryStore::new()), Default::default(), at(0)).unwrap();
+/// A block with this many rows has its chunks in pages.
+const N_SEALED_ROWS: i64 = 64;
+
+/// Returns a database with `n_rows` of each of `n_targets` in the head.
+fn targets(store: &MemoryStore, n_targets: u64, n_rows: i64) -> Tsdb {
+    let db = Tsdb::open(Arc::new(store.clone()), Default::default(), at(0)).unwrap();
     for target in 0..n_targets {
         let instance = target.to_string();
         let labels = |name: &str| Labels::from_pairs([("__name__", name), ("instance", &instance)]);
@@ -13,7 +16,7 @@ fn n_allocations(n_targets: u64) -> u64 {
         for ordinal in defined.ordinals {
             values.set(ordinal, 1.0, None);
         }
-        for slot in [at(0), at(15), at(30)] {
+        for slot in (0..n_rows).map(|row| at(15 * row)) {
             let header = RowHeader {
                 slot,
                 at: slot,
@@ -22,10 +25,15 @@ fn n_allocations(n_targets: u64) -> u64 {
             db.append(key, header, &values).unwrap();
         }
     }
+    db
+}
+
+/// Returns the number of allocations that `count(up)` takes over `n_targets`.
+fn n_allocations(db: &Tsdb, n_targets: u64) -> u64 {
     let text = "count(up)";
     let plan = &plan(text, Steps::Instant(at(30)), &QueryOptions::default());
     let trial = Trial {
-        databases: &[db],
+        databases: std::slice::from_ref(db),
         behaviours: &[Takes(0)],
         n_dispensable: 0,
         with_running_digests: true,
@@ -47,6 +55,28 @@ fn n_allocations(n_targets: u64) -> u64 {
 
 #[test]
 fn a_further_target_in_the_head_takes_at_most_six_allocations() {
-    let per_target = (n_allocations(1500) - n_allocations(500)) as f64 / 1000.0;
+    let count = |n_targets| n_allocations(&targets(&MemoryStore::new(), n_targets, 3), n_targets);
+    let per_target = (count(1500) - count(500)) as f64 / 1000.0;
     assert!(per_target <= 6.0, "{per_target}");
+}
+
+#[test]
+fn a_further_target_of_a_sealed_day_takes_few_allocations_and_shares_its_look_ups() {
+    let count = |n_targets| {
+        let store = MemoryStore::new();
+        let db = targets(&store, n_targets, N_SEALED_ROWS);
+        for tick in 0..4 {
+            while db.maintain(at(30 * 3600 + 10 * tick)).unwrap().has_more {}
+        }
+        // The first query makes the sheets.
+        n_allocations(&db, n_targets);
+        store.take_reads();
+        (n_allocations(&db, n_targets), store.take_reads().n_entries)
+    };
+    let (few, many) = (count(100), count(356));
+
+    let per_target = (many.0 - few.0) as f64 / 256.0;
+    assert!(per_target <= 4.0, "{per_target}");
+    // Each batch of 128 series gets the page.
+    assert_eq!((few.1, many.1), (1, 3));
 }

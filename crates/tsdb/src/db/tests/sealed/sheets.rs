@@ -91,7 +91,7 @@ fn head_entry(db: &Tsdb, pod: u64) -> (String, store::Entry) {
 }
 
 #[test]
-fn a_further_pod_takes_no_look_up_in_the_store() {
+fn a_further_pod_takes_no_look_up_but_that_of_its_page() {
     let n_look_ups = |n_pods| {
         let store = MemoryStore::new();
         let db = sealed_pods(&store, n_pods);
@@ -103,7 +103,8 @@ fn a_further_pod_takes_no_look_up_in_the_store() {
         assert_eq!(read(&db), expected(0..n_pods));
         store.take_reads().n_entries
     };
-    assert_eq!(n_look_ups(30), n_look_ups(10));
+    // These tests seal in steps of one group, so that each has a page of its own.
+    assert_eq!(n_look_ups(30) - n_look_ups(10), 20);
 }
 
 #[test]
