@@ -20,7 +20,7 @@ use crate::{
 const SERIES_DAYS_PER_PART: u64 = 8192;
 
 pub(super) enum Selected {
-    Stored(PinnedSelection),
+    Stored(Box<PinnedSelection>),
     Archived(Arc<Archive>, Arc<Selection>),
 }
 

@@ -73,7 +73,7 @@ pub(super) async fn summarize<M: Send + 'static>(
             let mut pinned = selected.pin().map_err(|error| status(&error))?;
             copies.leave_out(&mut pinned);
             let is_small = pinned.is_small(request.max_small_series);
-            query.selections.push(Selected::Stored(pinned));
+            query.selections.push(Selected::Stored(Box::new(pinned)));
             query.windows.push(selection.windows);
             let samples = SampleOptions {
                 on_damage,
@@ -123,7 +123,7 @@ pub(super) async fn summarize<M: Send + 'static>(
 /// Returns the rows by which a selection ends series that only other replicas have.
 fn absences(query: &PinnedQuery) -> impl Iterator<Item = ReadBatch> + use<> {
     let stored = Vec::from_iter(query.selections.iter().filter_map(|one| match one {
-        Selected::Stored(pinned) => Some(pinned),
+        Selected::Stored(pinned) => Some(&**pinned),
         Selected::Archived(..) => None,
     }));
     let all = PinnedSelection::absences(&stored).into_iter().enumerate();
