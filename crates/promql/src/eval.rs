@@ -128,7 +128,7 @@ struct Evaluator<'a> {
     source: &'a dyn Source,
     plan: &'a Plan,
     check: &'a Check<'a>,
-    /// Whether some series of a join may be joined elsewhere.
+    /// Whether some series of a join may be joined elsewhere, or come in an order that depends on where they were evaluated.
     has_divided_joins: bool,
     /// The size of the largest column so far in bytes.
     largest_column: Cell<usize>,
@@ -153,8 +153,9 @@ impl<'a> Evaluator<'a> {
             source,
             plan,
             check,
-            has_divided_joins: (plan.cuts.iter().enumerate())
-                .any(|(i, cut)| cut.is_join() && !source.partials(i).is_empty()),
+            has_divided_joins: (plan.cuts.iter().enumerate()).any(|(i, cut)| {
+                (cut.is_join() || cut.keeps_series()) && !source.partials(i).is_empty()
+            }),
             largest_column: Cell::new(0),
             current_samples: Cell::new(0),
             peak_samples: Cell::new(0),

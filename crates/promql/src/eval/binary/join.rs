@@ -55,7 +55,7 @@ impl Evaluator<'_> {
             group.series.push(series);
             Ok(())
         })?;
-        // Whether duplicates are an error depends on all series of the other side.
+        // Whether duplicates are an error depends on all series of the other side, and which of them it names on their order.
         if self.has_divided_joins && !duplicates.is_empty() {
             return Err(EvalError::Indivisible("a join has duplicate series"));
         }
