@@ -13,6 +13,7 @@ use model::ReplicationFactor;
 use proto::v1::Role;
 use runtime::{Components, InProcess, Offload, SystemClock};
 use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
 use tracing::info;
 
 use crate::{
@@ -90,6 +91,8 @@ pub(crate) async fn run(args: All, matches: &ArgMatches) -> anyhow::Result<()> {
     let components = Components::new(Arc::new(SystemClock), network, Offload::Threads);
     let components = args.memory.apply(components);
     let stop = crate::run::shutdown::with_deadline(async {})?;
+    // The querier stores its counts of reads when it stops, so the roles with a disk stop after it.
+    let querier_ended = CancellationToken::new();
     let member = |name: &str, role| MemberSettings::in_process(name, role, DISCOVERER);
     let mut tasks = JoinSet::new();
 
@@ -113,7 +116,7 @@ pub(crate) async fn run(args: All, matches: &ArgMatches) -> anyhow::Result<()> {
     if discoverer.teams_file.is_none() {
         data.check_teams_are_known(&*store, &*samples)?;
     }
-    let discoverer = discoverer::run(discoverer, components.clone(), store, stop.clone());
+    let discoverer = discoverer::run(discoverer, components.clone(), store, querier_ended.clone());
     tasks.spawn(async { Ok(discoverer.await?) });
 
     let ingester = ingester::Settings {
@@ -130,7 +133,7 @@ pub(crate) async fn run(args: All, matches: &ArgMatches) -> anyhow::Result<()> {
         adopt_disk: false,
         holds_remote_write: args.alerts.queue().is_shadow && !args.shadow_remote_write,
     };
-    let ingester = ingester::run(ingester, components.clone(), samples, stop.clone());
+    let ingester = ingester::run(ingester, components.clone(), samples, querier_ended.clone());
     tasks.spawn(async move { ingester.await.map_err(|error| data.explain(error)) });
 
     // The querier is the only role that listens on a port.
@@ -146,7 +149,11 @@ pub(crate) async fn run(args: All, matches: &ArgMatches) -> anyhow::Result<()> {
         ..args.api.settings(querier, args.query)
     };
     let querier = querier::run(querier, components.clone(), stop.clone());
-    tasks.spawn(async { Ok(querier.await?) });
+    let on_end = querier_ended.drop_guard();
+    tasks.spawn(async move {
+        let _on_end = on_end;
+        Ok(querier.await?)
+    });
 
     let ruler = ruler::Settings {
         member: member("ruler", Role::Ruler),
