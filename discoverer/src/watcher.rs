@@ -10,6 +10,8 @@ use crate::state::State;
 /// Tracks what a watcher has received.
 #[derive(Debug, Default)]
 pub struct Watcher {
+    /// Whether it gets other shard maps than the current one.
+    wants_earlier_maps: bool,
     /// The state of the previous message. All watchers share it.
     previous: Option<Arc<State>>,
     epoch: u64,
@@ -21,6 +23,14 @@ pub struct Watcher {
 }
 
 impl Watcher {
+    /// Returns a watcher that has received nothing.
+    pub fn new(wants_earlier_maps: bool) -> Self {
+        Self {
+            wants_earlier_maps,
+            ..Self::default()
+        }
+    }
+
     /// Returns the message that brings the watcher up to date with `state`.
     pub fn message(
         &mut self,
@@ -29,7 +39,7 @@ impl Watcher {
         loads: Vec<v1::MemberLoad>,
     ) -> v1::ClusterState {
         let maps = state.maps.iter().filter(|m| m.epoch > self.epoch);
-        let maps = maps.filter(|m| m.epoch == state.epoch());
+        let maps = maps.filter(|m| self.wants_earlier_maps || m.epoch == state.epoch());
         let kept = state.kept.as_ref().map(|kept| {
             if self.epoch == kept.epoch || self.kept_epoch == Some(kept.epoch) {
                 v1::EpochMap {
@@ -124,6 +134,12 @@ mod tests {
         assert!(second.config.is_none());
         let third = watcher.message(&Arc::new(state.clone()), String::new(), Vec::new());
         assert_eq!((third.version, third.maps.len()), (second.version, 0));
+
+        for (wants_earlier_maps, epochs) in [(false, &[2][..]), (true, &[1, 2])] {
+            let mut watcher = Watcher::new(wants_earlier_maps);
+            let message = watcher.message(&Arc::new(state.clone()), String::new(), Vec::new());
+            assert_eq!(Vec::from_iter(message.maps.iter().map(|m| m.epoch)), epochs);
+        }
 
         let to_another = Watcher::default().message(&Arc::new(state), String::new(), Vec::new());
         let kept = [second, third, to_another].map(|message| message.kept.unwrap());

@@ -26,6 +26,7 @@ pub async fn send_test_alert(
         let request = v1::WatchRequest {
             role: v1::Role::Ruler.into(),
             leader_only: true,
+            with_earlier_maps: false,
         };
         let state = leader.watch(request).await?.into_inner().message().await?;
         state.ok_or_else(|| Status::unavailable("the stream ended"))

@@ -74,7 +74,7 @@ impl Discoverers {
         Ok(client.max_decoding_message_size(MAX_MESSAGE_BYTES))
     }
 
-    /// Returns the current state of the cluster from the leader, which adds the loads of the members.
+    /// Returns the current state of the cluster from the leader, which adds the loads of the members and the earlier shard maps.
     ///
     /// # Errors
     /// The error of the leader; UNAVAILABLE if no discoverer leads or answers.
@@ -82,6 +82,7 @@ impl Discoverers {
         let first_state = |mut leader: DiscovererClient| async move {
             let request = v1::WatchRequest {
                 leader_only: true,
+                with_earlier_maps: true,
                 ..v1::WatchRequest::default()
             };
             let state = leader.watch(request).await?.into_inner().message().await?;

@@ -143,6 +143,7 @@ async fn open(
 ) -> Result<Streaming<v1::ClusterState>, Status> {
     let request = v1::WatchRequest {
         leader_only: false,
+        with_earlier_maps: false,
         role: role.into(),
     };
     let mut client = discoverers.client(address)?;

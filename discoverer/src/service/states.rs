@@ -42,7 +42,7 @@ impl StateUpdates {
             state: service.group.state(),
             leadership: service.group.leadership(),
             teams_of_start: service.reloader.teams_of_start.subscribe(),
-            watcher: Watcher::default(),
+            watcher: Watcher::new(request.with_earlier_maps),
             sent: None,
             service: service.clone(),
         }

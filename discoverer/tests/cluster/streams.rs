@@ -11,6 +11,7 @@ async fn states(member: &Membership) -> tonic::Streaming<v1::ClusterState> {
         .unwrap();
     let request = v1::WatchRequest {
         leader_only: false,
+        with_earlier_maps: false,
         role: v1::Role::Ingester.into(),
     };
     client.watch(request).await.unwrap().into_inner()

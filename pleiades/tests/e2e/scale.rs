@@ -32,6 +32,10 @@ async fn scaling_from_three_to_five_ingesters_and_back_loses_no_sample() {
 
     let message = cluster.local(&["scale", "--ingesters", "5"]).await.unwrap();
     assert_eq!(message, "scaled to 5 ingesters");
+    let state = cluster.api().data("/api/v1/status/cluster").await.unwrap();
+    let epochs = state["epochs"].as_array().unwrap();
+    let mut joined = (epochs.iter()).flat_map(|epoch| epoch["joined"].as_array().unwrap());
+    assert!(joined.any(|id| id == "ingester-4"), "{state}");
     let after = cluster.ring(&["--shards"]).await.unwrap();
     assert!(after.epoch > before.epoch);
     assert_eq!(after.ingesters(), ["active"; 5]);

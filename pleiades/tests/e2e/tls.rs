@@ -65,6 +65,7 @@ async fn strangers_are_refused_and_certificates_are_replaced_while_the_cluster_r
             .unwrap();
         let request = WatchRequest {
             leader_only: false,
+            with_earlier_maps: false,
             role: role.into(),
         };
         client
