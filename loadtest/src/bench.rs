@@ -26,12 +26,14 @@ mod push;
 mod query;
 mod receiver;
 mod report;
+mod requests;
 mod restart;
 mod scraper;
 mod send;
 mod server;
 mod system;
 mod teams;
+mod turns;
 mod upkeep;
 mod victoria;
 mod why;
@@ -41,7 +43,10 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 
-use self::system::{Installation, System};
+use self::{
+    server::Server,
+    system::{Installation, System},
+};
 use crate::{print_line, table::Table};
 
 /// The benchmarks.
@@ -65,6 +70,8 @@ pub enum Command {
     Push(push::Args),
     /// Measure the latency and CPU time of dashboard queries, and compare the results.
     Query(query::Args),
+    /// Measure lists, native histograms, rarer PromQL, remote read, federation and status pages.
+    Requests(requests::Args),
     /// Measure the time from kill -9 to the first complete query results.
     Restart(restart::Args),
     /// Measure the CPU time of sending scraped samples by remote write.
@@ -116,6 +123,17 @@ impl SystemArgs {
             all.push(Installation::find(*system, self.pleiades.as_deref()).await?);
         }
         Ok(all)
+    }
+
+    /// Returns one process of each system, and `with_cluster` a cluster after Pleiades.
+    async fn servers(&self, with_cluster: bool) -> anyhow::Result<Vec<Server>> {
+        let mut servers = Vec::new();
+        for installed in self.find().await? {
+            let is_pleiades = installed.system == System::Pleiades;
+            servers.push(Server::Single(installed.clone()));
+            servers.extend((with_cluster && is_pleiades).then_some(Server::Cluster(installed)));
+        }
+        Ok(servers)
     }
 
     /// Creates a working directory that is removed on drop.
@@ -174,6 +192,7 @@ pub async fn run(command: Command) -> anyhow::Result<()> {
         Command::Pods(args) => pods::run(args).await,
         Command::Push(args) => push::run(args).await,
         Command::Query(args) => query::run(args).await,
+        Command::Requests(args) => requests::run(args).await,
         Command::Send(args) => send::run(args).await,
         Command::Backlog(args) => backlog::run(args).await,
         Command::Why(args) => why::run(args).await,

@@ -9,11 +9,7 @@ mod contestant;
 pub(super) mod history;
 pub(super) mod scraped;
 
-use std::{
-    num::NonZeroU32,
-    path::PathBuf,
-    time::{Duration, Instant},
-};
+use std::{num::NonZeroU32, path::PathBuf};
 
 use anyhow::{Context as _, ensure};
 use harness::Query;
@@ -27,10 +23,9 @@ use super::{
     SystemArgs,
     receiver::Receiver,
     report::{Costs, table},
-    server::Server,
-    system::System,
+    turns,
 };
-use crate::{duration, print_line, usage::ThreadTimes};
+use crate::{duration, print_line};
 
 /// The names and texts of the queries.
 const QUERIES: [(&str, &str); 5] = [
@@ -48,10 +43,6 @@ const HOUR: Millis = Millis::from_seconds(3600);
 const MARGIN: Millis = Millis::from_seconds(600);
 /// The step of the graph of a day.
 const LONG_STEP: Millis = Millis::from_seconds(120);
-/// The systems take this many turns with a query, so that changes in the speed of the machine affect all alike. The median counts.
-const N_TURNS: usize = 3;
-/// In each turn, the query is repeated for at least this time.
-const MIN_TURN: Duration = Duration::from_millis(150);
 
 /// Arguments of `bench pods`.
 #[derive(Clone, Debug, clap::Args)]
@@ -77,12 +68,7 @@ pub struct Args {
 
 pub(super) async fn run(args: Args) -> anyhow::Result<()> {
     ensure!(args.lifetime >= HOUR, "--lifetime must be at least 1h");
-    let mut servers = Vec::new();
-    for installed in args.systems.find().await? {
-        let is_pleiades = installed.system == System::Pleiades;
-        servers.push(Server::Single(installed.clone()));
-        servers.extend((args.cluster && is_pleiades).then_some(Server::Cluster(installed)));
-    }
+    let servers = args.systems.servers(args.cluster).await?;
     let work = args.systems.work_dir()?;
     let kept = args
         .keep
@@ -182,26 +168,6 @@ async fn median_millis(receivers: &[Receiver], query: &Query) -> anyhow::Result<
         ensure!(!first.is_null(), "{query} has no result");
     }
 
-    let mut all = vec![[0.0; N_TURNS]; receivers.len()];
-    for turn in 0..N_TURNS {
-        for (receiver, turns) in receivers.iter().zip(&mut all) {
-            turns[turn] = mean_millis(receiver, query).await?;
-        }
-    }
-    let median = |mut turns: [f64; N_TURNS]| {
-        turns.sort_by(f64::total_cmp);
-        turns[N_TURNS / 2]
-    };
-    Ok(all.into_iter().map(median).collect())
-}
-
-/// Repeats `query` for one turn. Returns the mean CPU time of all processes.
-async fn mean_millis(receiver: &Receiver, query: &Query) -> anyhow::Result<f64> {
-    let pids = receiver.processes.pids()?;
-    let (before, began, mut n_runs) = (ThreadTimes::of(&pids)?, Instant::now(), 0);
-    while began.elapsed() < MIN_TURN {
-        receiver.client.answer(query).await?;
-        n_runs += 1;
-    }
-    Ok(ThreadTimes::of(&pids)?.millis_since(&before) / f64::from(n_runs))
+    let ask = async |receiver: &Receiver| receiver.client.answer(query).await.map(drop);
+    turns::median_millis(receivers, ask).await
 }
