@@ -211,7 +211,7 @@ pub struct QueryArgs {
     #[arg(long = "query.hedge-delay", env = "PLEIADES_QUERY_HEDGE_DELAY", default_value = "20ms", value_parser = parse_interval)]
     pub query_hedge_delay: Millis,
     /// Saves small queries a second call. If a selector covers at most two hours and matches at most this many series of at most 16
-    /// targets on an ingester, the ingester sends their samples with its first answer.
+    /// targets on an ingester, the ingester sends their samples with its first answer, unless more than 256 are native histograms.
     #[arg(
         long = "query.max-small-series",
         env = "PLEIADES_QUERY_MAX_SMALL_SERIES",

@@ -205,17 +205,17 @@ impl PinnedQuery {
         let mut taken = Vec::new();
         let batch = self.batch(
             selection,
-            || keys.lock().pop().inspect(|key| taken.push(*key)),
+            |_| keys.lock().pop().inspect(|key| taken.push(*key)),
             options,
         );
         batch.inspect_err(|_| keys.lock().extend(taken))
     }
 
-    /// Reads groups until the batch is complete or `next_key` has no more.
+    /// Reads groups until the batch is complete or `next_key`, which sees the batch so far, has no more.
     pub(super) fn batch(
         &self,
         selection: usize,
-        mut next_key: impl FnMut() -> Option<GroupKey>,
+        mut next_key: impl FnMut(&ReadBatch) -> Option<GroupKey>,
         options: SampleOptions,
     ) -> Result<ReadBatch, Status> {
         let (mut errors, mut n_bytes) = (Vec::new(), 0);
@@ -224,7 +224,7 @@ impl PinnedQuery {
             ..ReadBatch::default()
         };
         while n_bytes < BATCH_BYTES
-            && let Some(key) = next_key()
+            && let Some(key) = next_key(&batch)
         {
             let selected = &self.selections[selection];
             let slices = match (self.group(selection, key, options.is_thinned), selected) {

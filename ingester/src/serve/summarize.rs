@@ -19,6 +19,8 @@ use crate::{batches::Messages, error::status};
 /// A request with at most this many selections, and series in all of them, is answered on the thread that has received it.
 const MAX_QUICK_SELECTIONS: usize = 4;
 const MAX_QUICK_SERIES: u64 = 64;
+/// Sending more native histograms from each replica takes longer than another call.
+const MAX_SMALL_HISTOGRAMS: usize = 256;
 
 /// The answer to a [`SummaryRequest`].
 pub(super) struct Summarized<M> {
@@ -79,11 +81,9 @@ pub(super) async fn summarize<M: Send + 'static>(
                 on_damage,
                 is_thinned: request.accepts_thinned,
             };
-            if is_small {
-                let mut keys = query.selections[index].groups().into_iter().peekable();
-                while keys.peek().is_some() {
-                    batches.push(query.batch(index, || keys.next(), samples)?);
-                }
+            let max_histograms = summary.map_or(usize::MAX, |_| MAX_SMALL_HISTOGRAMS);
+            if is_small && let Some(all) = small_answer(&query, index, samples, max_histograms)? {
+                batches.extend(all);
             } else if let Some(options) = *summary {
                 let names = request.grouping_labels.get(&index).map(Vec::as_slice);
                 batches.push(query.limit(&canceled, |check| {
@@ -118,6 +118,32 @@ pub(super) async fn summarize<M: Send + 'static>(
         })
     };
     serving.resources.offload.unless(is_quick).run(work).await
+}
+
+/// Returns the samples of a selection with few series, or `None` as soon as more than `max_histograms` are among them.
+fn small_answer(
+    query: &PinnedQuery,
+    selection: usize,
+    options: SampleOptions,
+    max_histograms: usize,
+) -> Result<Option<Vec<ReadBatch>>, Status> {
+    let mut keys = query.selections[selection].groups().into_iter().peekable();
+    let (mut batches, mut n_left) = (Vec::new(), max_histograms);
+    while keys.peek().is_some() {
+        let next_key = |so_far: &ReadBatch| keys.next_if(|_| n_histograms(so_far) <= n_left);
+        let batch = query.batch(selection, next_key, options)?;
+        let Some(rest) = n_left.checked_sub(n_histograms(&batch)) else {
+            return Ok(None);
+        };
+        n_left = rest;
+        batches.push(batch);
+    }
+    Ok(Some(batches))
+}
+
+fn n_histograms(batch: &ReadBatch) -> usize {
+    let series = batch.slices.iter().flat_map(|slice| &slice.series);
+    series.map(|one| one.histograms.len()).sum()
 }
 
 /// Returns the rows by which a selection ends series that only other replicas have.

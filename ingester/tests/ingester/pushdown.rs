@@ -6,8 +6,8 @@ use cluster::{
     SummaryRequest,
 };
 use futures::{FutureExt as _, TryStreamExt as _};
-use model::{DataVersion, Millis, NodeId, Steps, SummaryOptions, TimeRange};
-use proto::v1;
+use model::{DataVersion, Labels, Millis, NodeId, SparseColumn, Steps, SummaryOptions, TimeRange};
+use proto::{WriteKind, v1};
 use runtime::Components;
 
 use crate::harness::{CONFIG, Harness, INGESTER, NODE, seconds, target};
@@ -98,6 +98,57 @@ async fn aggregate(
             states[0].1.series[0].numbers[0]
         }),
     )
+}
+
+/// Pushes four series of 65 native histograms. Returns the numbers of slices and summaries in the first answer for `selector`.
+async fn first_answer(selector: &str, summary: Option<SummaryOptions>) -> (usize, usize) {
+    let harness = Harness::running(CONFIG, Vec::new()).await;
+    let (now, mut histograms) = (harness.now(), SparseColumn::new());
+    (0..65).for_each(|index| histograms.push(index, Arc::default()));
+    let series = ["a", "b", "c", "d"].map(|instance| v1::PushedSeries {
+        labels: Some((&Labels::from_pairs([("__name__", "h"), ("instance", instance)])).into()),
+        times_millis: Vec::from_iter((-64..=0).map(|second| now.as_millis() + second * 1000)),
+        values: vec![0.0; 65],
+        beside: proto::sample_extras_message(&histograms, &SparseColumn::new()),
+        ..Default::default()
+    });
+    let write = v1::WriteRequest {
+        series: series.into(),
+        version: u64::MAX,
+        ..v1::WriteRequest::of_kind(WriteKind::Checked)
+    };
+    harness.client().write(write).await.unwrap();
+
+    let expr = promql::parse(&format!("{selector}[5m]")).unwrap();
+    let plan = promql::plan(&expr, Steps::Instant(now), &Default::default()).unwrap();
+    let request = Arc::new(SummaryRequest {
+        max_small_series: 128,
+        archived: None,
+        writers: Vec::new(),
+        grouping_labels: Default::default(),
+        selections: vec![(plan.selections[0].clone(), summary)],
+        max_memory: 4 << 20,
+        has_priority: false,
+        accepts_thinned: false,
+    });
+    let (mut n_slices, mut n_summaries) = (0, 0);
+    let take = |batch: ReadBatch| {
+        n_slices += batch.slices.len();
+        n_summaries += batch.summaries.len();
+        true
+    };
+    let client = client(&harness, &Sessions::default(), NODE);
+    client.summarize(request, take).await.unwrap();
+    (n_slices, n_summaries)
+}
+
+#[tokio::test(start_paused = true)]
+async fn few_series_with_many_histograms_are_not_sent_at_once() {
+    let summary = Some(SummaryOptions::default());
+    assert_eq!(first_answer("h{instance!='d'}", summary).await, (3, 0));
+    assert_eq!(first_answer("h", summary).await, (0, 4));
+    // The querier wants samples in any case.
+    assert_eq!(first_answer("h", None).await, (4, 0));
 }
 
 #[tokio::test(start_paused = true)]
