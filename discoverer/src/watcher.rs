@@ -10,7 +10,7 @@ use crate::state::State;
 /// Tracks what a watcher has received.
 #[derive(Debug, Default)]
 pub struct Watcher {
-    /// Whether it gets other shard maps than the current one.
+    /// Whether its first message has the maps of earlier epochs, too, which the status page lists.
     wants_earlier_maps: bool,
     /// The state of the previous message. All watchers share it.
     previous: Option<Arc<State>>,

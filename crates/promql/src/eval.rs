@@ -128,8 +128,8 @@ struct Evaluator<'a> {
     source: &'a dyn Source,
     plan: &'a Plan,
     check: &'a Check<'a>,
-    /// Whether some series of a join may be joined elsewhere, or come in an order that depends on where they were evaluated.
-    has_divided_joins: bool,
+    /// Whether a join may see only some of its series, or see them in the order in which ingesters have sent them.
+    has_divided_series: bool,
     /// The size of the largest column so far in bytes.
     largest_column: Cell<usize>,
     /// The number of samples in memory: the values of series, and the states of aggregations.
@@ -153,7 +153,7 @@ impl<'a> Evaluator<'a> {
             source,
             plan,
             check,
-            has_divided_joins: (plan.cuts.iter().enumerate()).any(|(i, cut)| {
+            has_divided_series: (plan.cuts.iter().enumerate()).any(|(i, cut)| {
                 (cut.is_join() || cut.keeps_series()) && !source.partials(i).is_empty()
             }),
             largest_column: Cell::new(0),

@@ -52,7 +52,7 @@ pub fn evaluate_cut<'a>(
         ..*grid
     };
     let evaluator = Evaluator {
-        has_divided_joins: true,
+        has_divided_series: true,
         ..Evaluator::new(plan, grid, source, check, clock)
     };
     evaluator.begin(grid)?;

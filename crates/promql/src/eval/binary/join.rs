@@ -55,8 +55,8 @@ impl Evaluator<'_> {
             group.series.push(series);
             Ok(())
         })?;
-        // Whether duplicates are an error depends on all series of the other side, and which of them it names on their order.
-        if self.has_divided_joins && !duplicates.is_empty() {
+        // The error needs all series of the other side, and names the first duplicates in the order of the storage.
+        if self.has_divided_series && !duplicates.is_empty() {
             return Err(EvalError::Indivisible("a join has duplicate series"));
         }
         let mut joiner = Joiner::new(call, self.plan.options.delayed_name_removal);
@@ -108,7 +108,7 @@ impl Evaluator<'_> {
         let (n_samples, mut series, notes) = joiner.finish();
         for note in notes {
             // Each step has only the annotation of its last series.
-            if self.has_divided_joins {
+            if self.has_divided_series {
                 return Err(EvalError::Indivisible("a join has annotations"));
             }
             self.annotate(note, &call.span);
