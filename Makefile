@@ -1,6 +1,6 @@
 # setup         Install packages, RocksDB and jemalloc once, and write .cargo/config.toml. ROCKSDB=source takes nothing from conda-forge.
 # build         Build bin/pleiades with its web UI. PROFILE=release is for other machines, and PROFILE=profiling keeps line numbers for profilers.
-# package       Build a tarball and a Debian package in dist/.
+# package       Build a tarball and a Debian package in dist/. PROFILE=release builds them sooner, without profile-guided optimization.
 # demo          Run a cluster that monitors a made-up shop during an incident. WEB=host:port
 # run           Run a local cluster in the foreground. CONFIG=prometheus.yml, DATA=dir, WEB=host:port
 # test          Run the quick tests: those of each crate of the product, and one cluster of real processes.
@@ -18,14 +18,14 @@
 # upgrade       Check the upgrade of local clusters of 3 and 10 ingesters under load from an earlier binary to this build. FROM=binary, CHAOS="flags"
 # attack        Attack a local cluster under load and check that only the attacker suffers. ATTACK="flags"
 # differential  Compare the time series database with a simple model in random test cases. CASES=n
-# bench         Compare the costs with Prometheus and VictoriaMetrics. BENCH="kubernetes, pods, upkeep, history, ingest, jitter, push, send, backlog, otlp, disk, restart, teams, logins, wide, growth or query, with flags"
+# bench         Compare the costs with Prometheus and VictoriaMetrics. BENCH="kubernetes, pods, requests, upkeep, history, ingest, jitter, push, send, backlog, otlp, disk, restart, teams, logins, wide, growth or query, with flags"
 # sim           Simulate clusters with faults: every scenario, random ones, remote write, and accidents with an archive. SEEDS=n, FIRST_SEED=n
 # mutations     Break each rule of the replication protocol and each promise of remote write in the code, and check that the simulation notices.
 # fuzz          Run each fuzz target. Failing inputs stay in the cache directory. FUZZ_SECONDS=n, FUZZ_SEED=n
 # chart         Copy the rules, dashboards and configurations of the kustomize manifests into the Helm chart.
 # test-chart    Install, upgrade and roll back the Helm chart in a local Kubernetes API server. HELM=binary
 # manifests     Validate the kustomize manifests against the schemas of Kubernetes.
-# image         Build the container image. IMAGE=name:tag
+# image         Build the container image. IMAGE=name:tag, and PROFILE=release as for package
 # test-image    Start the container image and query it. IMAGE=name:tag
 # ui            Install the tools of the web UI, and bundle it into ui/dist for its tests.
 # ui-test       Run all tests of the web UI in Chromium against local clusters. CHROMIUM=path
@@ -43,6 +43,11 @@ export ROCKSDB = source
 endif
 # With --workspace, all binaries have the same features, and share their compiled dependencies. A release has only its own.
 BUILD = cargo build --locked --profile $(PROFILE) $(if $(filter quick,$(PROFILE)),--workspace --bin,--package)
+BUILD_TIME_quick = the first time, about 8 minutes on two cores of an EPYC, and twice that on slower cores
+BUILD_TIME_release = the first time, about 24 CPU minutes of an EPYC, and twice that on slower cores
+BUILD_TIME_profiling = $(BUILD_TIME_release)
+BUILD_TIME_dist = twice, with benchmarks in between: about two CPU hours of a Xeon. PROFILE=release compiles once
+SHIPPED_PROFILE = $(if $(filter quick,$(PROFILE)),dist,$(PROFILE))
 BINARIES = $$(scripts/target-dir)/$(PROFILE)
 # Only the command line sets it, since many environments have a variable of this name.
 CONFIG =
@@ -68,8 +73,8 @@ setup:
 	@scripts/setup
 
 build: setup
-	@echo "==> Compiling Pleiades and its web UI (the first time, about $(if $(filter quick,$(PROFILE)),8 minutes on two cores,24 CPU minutes) of an EPYC, and twice that on slower cores)"
-	$(BUILD) pleiades
+	@echo "==> Compiling Pleiades and its web UI ($(BUILD_TIME_$(PROFILE)))"
+	$(if $(filter dist,$(PROFILE)),scripts/build-dist,$(BUILD) pleiades)
 	@mkdir -p bin
 	@ln -sfn "$(BINARIES)/pleiades" bin/pleiades
 
@@ -77,7 +82,7 @@ loadtest: build
 	$(BUILD) loadtest
 
 package:
-	@$(MAKE) --no-print-directory build ui PROFILE=release
+	@$(MAKE) --no-print-directory build ui PROFILE=$(SHIPPED_PROFILE)
 	@scripts/package
 
 demo: build
@@ -191,7 +196,7 @@ manifests:
 	@scripts/validate-manifests
 
 image:
-	docker build -f deploy/Dockerfile -t $(IMAGE) --build-arg PLEIADES_COMMIT=$(COMMIT) \
+	docker build -f deploy/Dockerfile -t $(IMAGE) --build-arg PROFILE=$(SHIPPED_PROFILE) --build-arg PLEIADES_COMMIT=$(COMMIT) \
 	    --label org.opencontainers.image.version=$(VERSION) --label org.opencontainers.image.revision=$(COMMIT) .
 
 test-image:

@@ -8,8 +8,9 @@ ENV PATH=$PATH:/opt/node/bin
 WORKDIR /src
 COPY . .
 ARG PLEIADES_COMMIT
-RUN ROCKSDB=source scripts/setup && cargo build --locked --profile dist -p pleiades && \
-    install -D "$(scripts/target-dir)/dist/pleiades" /out/pleiades && \
+ARG PROFILE=dist
+RUN make build PROFILE=$PROFILE && \
+    install -D bin/pleiades /out/pleiades && \
     strip --strip-debug /out/pleiades
 
 FROM debian:bookworm-slim

@@ -54,7 +54,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - run: echo "IMAGE=${IMAGE/:v/:}" >> "$GITHUB_ENV"
-      - run: make image test-image IMAGE="$IMAGE-${{ matrix.arch }}"
+      - run: make image test-image IMAGE="$IMAGE-${{ matrix.arch }}" PROFILE=${{ github.event_name == 'pull_request' && 'release' || 'dist' }}
       - name: Publish the image of this architecture
         if: github.ref_type == 'tag' && vars.IMAGE
         env:
