@@ -102,12 +102,12 @@ async fn aggregate(
 
 /// Pushes four series of 65 native histograms. Returns the numbers of slices and summaries in the first answer for `selector`.
 async fn first_answer(selector: &str, summary: Option<SummaryOptions>) -> (usize, usize) {
-    let harness = Harness::running(CONFIG, Vec::new()).await;
+    let harness = ingester().await;
     let (now, mut histograms) = (harness.now(), SparseColumn::new());
     (0..65).for_each(|index| histograms.push(index, Arc::default()));
     let series = ["a", "b", "c", "d"].map(|instance| v1::PushedSeries {
         labels: Some((&Labels::from_pairs([("__name__", "h"), ("instance", instance)])).into()),
-        times_millis: Vec::from_iter((-64..=0).map(|second| now.as_millis() + second * 1000)),
+        times_millis: Vec::from_iter((-64..=0).map(|step| now.as_millis() + step * 100)),
         values: vec![0.0; 65],
         beside: proto::sample_extras_message(&histograms, &SparseColumn::new()),
         ..Default::default()
