@@ -222,7 +222,8 @@ async fn describe_commands(dir: &Path, api: &Api, surface: &mut BTreeSet<String>
 async fn released_routes_fields_and_metrics_exist() {
     let dir = tempfile::tempdir().unwrap();
     let pages = Pages::start().await;
-    let config = pages.config(3, "1s") + &CONFIG.replace("PAGES", &pages.address());
+    // Targets are placed by their random port, and each ingester must list one of these.
+    let config = pages.config(12, "1s") + &CONFIG.replace("PAGES", &pages.address());
     fs::write(dir.path().join("prometheus.yml"), config).unwrap();
     fs::write(dir.path().join("rules.yml"), RULES).unwrap();
     let flags = [
