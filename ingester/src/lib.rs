@@ -212,7 +212,7 @@ pub fn run(
             node: Arc::clone(&node),
             storage: Arc::clone(&storage),
             targets: targets.clone(),
-            limiter,
+            limiter: Arc::clone(&limiter),
             shipping: Arc::clone(&shipping),
             resources: serve::QueryResources::new(&node),
             metrics: serve_metrics,
@@ -258,6 +258,7 @@ pub fn run(
             stop.cancel();
         });
         let ended = tasks.run(GRACE).await;
+        memory_watch::finish(&limiter.memory, &storage).await;
         let ending = ending.await.unwrap_or(Ending::Shutdown);
         let finished = offload.run(move || ending.finish(&node, &storage, settings.adopt_disk));
         finished.await.and(ended.map_err(Error::from))

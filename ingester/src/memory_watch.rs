@@ -38,13 +38,25 @@ async fn review(
     let mut saved = Explosions::default();
     loop {
         guard.review(&heard.borrow().all, clock.now());
-        let record = guard.record();
-        if record != saved {
-            let new = record.clone();
-            let save = move |state: &StateStore| state.save_explosions(&new);
-            saved = (storage.save("explosions", save).await).map_or(saved, |()| record);
-        }
+        save_changes(guard, storage, &mut saved).await;
         sleep(REVIEW_PERIOD).await;
+    }
+}
+
+/// Saves the record after the last scrape and push, which may have added a refusal since the last review.
+pub(crate) async fn finish(guard: &MemoryGuard, storage: &Storage) {
+    save_changes(guard, storage, &mut Explosions::default()).await;
+}
+
+async fn save_changes(guard: &MemoryGuard, storage: &Storage, saved: &mut Explosions) {
+    let record = guard.record();
+    if record == *saved {
+        return;
+    }
+    let new = record.clone();
+    let save = move |state: &StateStore| state.save_explosions(&new);
+    if storage.save("explosions", save).await.is_some() {
+        *saved = record;
     }
 }
 

@@ -148,6 +148,31 @@ async fn a_page_that_needs_too_much_memory_fails_or_loses_a_metric_and_releases_
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_refusal_just_before_a_stop_is_known_after_the_start() {
+    let targets = vec![target("a", "/metrics")];
+    let mut harness =
+        Harness::running_with_limits(Limits::default(), ONE_MEBIBYTE, CONFIG, targets).await;
+    let is_named = async |harness: &Harness| {
+        let gauge = "pleiades_ingester_explosion_start_timestamp_seconds{";
+        harness.page("/metrics").await.contains(gauge)
+    };
+    harness.exporter.page("/metrics", page(0..5000));
+    seconds(1).await;
+    for _ in 0..2000 {
+        if is_named(&harness).await {
+            break;
+        }
+        tokio::time::sleep(std::time::Duration::from_millis(10)).await;
+    }
+
+    harness.stop_ingester().await;
+    harness.exporter.page("/metrics", page(0..1));
+    harness.start_ingester();
+    seconds(1).await;
+    assert!(is_named(&harness).await);
+}
+
+#[tokio::test(start_paused = true)]
 async fn samples_above_the_sample_limit_are_counted_but_take_no_memory() {
     let config = "scrape_configs: [{job_name: a, sample_limit: 10}]";
     let harness = Harness::running_with_limits(
