@@ -1,8 +1,7 @@
 //! Measures the requests that dashboards do not make: lists, native histograms, rarer PromQL, remote read, federation and status pages.
 //!
-//! ```text
-//! bench ─ remote write ─> a system ─ /federate, a page for each pod ─> another one of its kind, with an alert for each target
-//! ```
+//! The samples arrive by remote write. For the pages of targets and alerts, a second server of the same kind scrapes the first one: each of its
+//! targets is the page of `/federate` for one pod, and has an alert.
 mod cases;
 mod samples;
 
@@ -31,7 +30,7 @@ const SEALED_SPAN: Millis = Millis::from_seconds(4 * 3600);
 const RECENT_SPAN: Millis = Millis::from_seconds(30 * 60);
 /// How long a system must be idle until its days count as sealed. Sealing begins after up to 15 s.
 const QUIET: Duration = Duration::from_secs(20);
-/// This many pods are scraped every second, for the time [`SCRAPING`].
+/// The number of targets of the second server. It scrapes each of them once a second.
 const N_TARGETS: u32 = 50;
 const SCRAPING: Duration = Duration::from_secs(10);
 /// Prometheus takes only version 1 of remote write by default.
