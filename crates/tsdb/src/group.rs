@@ -8,7 +8,7 @@ use crate::{
     db::MAX_AHEAD,
     dictionary::Dictionary,
     error::TsdbError,
-    recent_rows::{Origin, RecentRows},
+    recent_rows::{self, Origin, RecentRows},
     row::{DictionaryId, Ordinal, PackedRow},
 };
 
@@ -291,7 +291,7 @@ impl Group {
 
     /// Replaces the row at `index` and returns it.
     pub(crate) fn replace(&mut self, index: usize, row: HeadRow) -> HeadRow {
-        self.recent.forget_until(row.header.slot);
+        (self.recent).forget_until(recent_rows::reach(row.header.slot, row.header.at));
         self.note_newest(&row);
         std::mem::replace(&mut self.rows[index], row)
     }

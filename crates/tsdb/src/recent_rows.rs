@@ -2,13 +2,24 @@
 //!
 //! Appends keep them up to date, so that a query compares replicas without looking at a row. They say nothing about the slots up to the last
 //! row that has come in another way.
+//!
+//! A query looks at the slots from [`EXPLICIT_AFTER`] before its range on. A row that is later than that counts by its [`reach`] here.
 use model::{NodeId, RowHeader, RowRun, TimeRange, Timestamp};
 use smallvec::SmallVec;
 
-use crate::block::SlotRun;
+use crate::{block::SlotRun, db::EXPLICIT_AFTER};
 
 /// Older runs are forgotten.
 const MAX_RUNS: usize = 8;
+
+/// Returns `slot`, or the first slot whose samples may be as new as the time `at` of its row if that is later.
+pub(crate) fn reach(slot: Timestamp, at: Timestamp) -> Timestamp {
+    slot.max(at - EXPLICIT_AFTER)
+}
+
+fn reach_of(run: &SlotRun) -> Timestamp {
+    reach(run.last_slot(), run.latest_time())
+}
 
 /// Who else has a new row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,10 +51,9 @@ impl RecentRows {
         }
     }
 
-    /// Returns a slot after which the group has no row.
+    /// Returns a slot after which no row of the group reaches.
     pub(crate) fn last_slot(&self) -> Timestamp {
-        let last = self.runs.last().map(SlotRun::last_slot);
-        last.unwrap_or(Timestamp::MIN).max(self.unknown_until)
+        (self.runs.iter().map(reach_of)).fold(self.unknown_until, Timestamp::max)
     }
 
     /// Adds a row that follows all appended ones.
@@ -57,12 +67,12 @@ impl RecentRows {
             return;
         }
         if self.runs.len() == MAX_RUNS {
-            self.unknown_until = self.unknown_until.max(self.runs.remove(0).last_slot());
+            self.unknown_until = self.unknown_until.max(reach_of(&self.runs.remove(0)));
         }
         self.runs.push(SlotRun::new(row));
     }
 
-    /// Records that rows up to `slot` are added or replaced in another way.
+    /// Records that rows which [`reach`] up to `slot` are added or replaced in another way.
     pub(crate) fn forget_until(&mut self, slot: Timestamp) {
         self.unknown_until = self.unknown_until.max(slot);
         self.others_until = self.others_until.max(slot);

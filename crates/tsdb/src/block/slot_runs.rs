@@ -78,6 +78,11 @@ impl SlotRun {
         rows.first + Millis::new(rows.interval.as_millis() * i64::from(rows.n_rows - 1))
     }
 
+    /// Returns a time after which it has no row.
+    pub(crate) fn latest_time(&self) -> Timestamp {
+        self.last_slot() + self.delays[1]
+    }
+
     /// Appends the rows of `all` that have a slot in `slots` or a time in `range`. Appends nothing and returns false if only the exact
     /// times can tell which those are.
     pub(crate) fn push_all(

@@ -43,7 +43,7 @@ pub(crate) enum Change<'c> {
     },
     /// Rows of a transfer enter blocks or a volume, past the head.
     Received {
-        /// The slots of the new rows of each group.
+        /// The slots of the new rows of each group, up to the last one that they [reach](crate::recent_rows::reach).
         groups: &'c [(GroupKey, TimeRange)],
         /// The starts of the hours that have new rows.
         hours: &'c BTreeSet<Timestamp>,

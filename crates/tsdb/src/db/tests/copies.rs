@@ -141,7 +141,7 @@ impl Replicas {
             range.end() + EXPLICIT_BEFORE,
         );
         let mut all = rows(&self.replica, TimeRange::ALL);
-        all.retain(|row| slots.contains(row.slot));
+        all.retain(|row| slots.contains(row.slot) || range.contains(row.at));
         assert_eq!(summary.content, GroupContent::of_rows(&all, range));
     }
 }
@@ -242,5 +242,41 @@ proptest! {
                 }
             }
         }
+    }
+}
+
+#[test]
+fn a_row_that_is_very_late_keeps_its_group_from_being_left_to_a_writer() {
+    let late = RowHeader {
+        at: at(11 * MINUTE),
+        ..stamped(0, 3, 2)
+    };
+    let store = |db: &Tsdb| {
+        append(db, late, &page()).unwrap();
+    };
+    for origin in ["scraped", "replaced", "received"] {
+        let replicas = Replicas::new();
+        match origin {
+            "scraped" => store(&replicas.replica),
+            "replaced" => {
+                replicas.ship(0, stamped(0, 1, 1));
+                store(&replicas.replica);
+            }
+            _ => {
+                let source = open(&MemoryStore::new(), 0);
+                store(&source);
+                let slices = select(&source, &[], TimeRange::ALL);
+                replicas.replica.receive(slices, &[], 0).unwrap();
+            }
+        }
+        for db in [&replicas.writers[0], &replicas.replica] {
+            db.times.set_clock(at(12 * MINUTE));
+        }
+        replicas.ship(0, stamped(12 * MINUTE, 1, 1));
+
+        assert_eq!(replicas.left_to(since(11 * MINUTE)), None, "{origin}");
+        replicas.check_summary(since(11 * MINUTE));
+        let writer = replicas.left_to(since(11 * MINUTE + 1));
+        assert_eq!(writer, Some(WRITERS[0]), "{origin}");
     }
 }

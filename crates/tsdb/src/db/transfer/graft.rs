@@ -9,7 +9,7 @@ use std::{
     sync::Arc,
 };
 
-use model::{GroupKey, Labels};
+use model::{GroupKey, Labels, TimeRange};
 use roaring::RoaringBitmap;
 use store::{Batch, Entry, KeyRange};
 
@@ -34,6 +34,7 @@ use crate::{
     },
     error::TsdbError,
     index::PresentSeries,
+    recent_rows::reach,
     volume::{IndexId, Volume, range_of_days},
 };
 
@@ -237,7 +238,8 @@ fn publish(
         pager.add(std::mem::take(&mut incoming.held_back), &mut entries);
         for (id, head) in incoming.heads.drain(..) {
             add_block(&mut series, id, &head);
-            slots.push((group, head.slots()));
+            let last = reach(head.slots().end(), head.bounds.end());
+            slots.push((group, TimeRange::between(head.slots().start(), last)));
             outcome.n_rows += head.sealed.as_ref().map_or(0, |s| s.rows.len() as u64);
             outcome.n_samples += head.sealed.as_ref().map_or(0, |s| s.n_samples);
         }

@@ -27,6 +27,7 @@ use crate::{
     error::{ErrorKind, TsdbError},
     index::PresentSeries,
     keys::FamilyKind,
+    recent_rows::reach,
     row::DictionaryId,
     table::{
         Column,
@@ -368,7 +369,9 @@ impl Tsdb {
             }
             transfer.outcome.n_samples += n_samples;
         }
-        let slots = TimeRange::between(rows[new[0]].slot, rows[new[new.len() - 1]].slot);
+        let first = rows[new[0]].slot;
+        let reaches = new.iter().map(|row| reach(rows[*row].slot, rows[*row].at));
+        let slots = TimeRange::between(first, reaches.fold(first, Timestamp::max));
         transfer.slots.push((*group, slots));
         transfer
             .hours
