@@ -160,18 +160,19 @@ impl World {
         }
     }
 
-    /// Compares a random range, or the instant selector at its end.
+    /// Compares a random range, or an instant selector at its end or shortly before.
     fn check(&mut self, now: i64) {
         let age = [0, self.below(now - START)][self.below(2) as usize];
         let width = [15, 40, 300][self.below(3) as usize] * MINUTE;
         let end =
             (now - age) / INTERVAL * INTERVAL + self.below(N_PODS as i64) * 1000 + self.below(3);
         let range = TimeRange::between(at(end - width), at(end));
+        let ahead = [0, self.below(3 * INTERVAL)][self.below(2) as usize];
         let windows = (self.below(2) == 0).then_some(Windows {
-            first_end: range.end(),
+            first_end: at(end - ahead),
             step: Millis::ZERO,
             n_steps: 1,
-            width: Millis::new(width + 1),
+            width: Millis::new(width - ahead + 1),
             statistic: Statistic::Last,
         });
         let matchers = [Matcher::equal(
@@ -192,10 +193,10 @@ impl World {
             };
             self.n_floats += usize::from(!found.is_empty());
             let expected = merge::merge(pinned.read(key).unwrap().map(|s| s.into_owned()), range);
-            let is_instant = windows.is_some();
+            let instant = windows.map(|windows| windows.first_end);
             assert_eq!(
-                samples(found, is_instant),
-                samples(&expected, is_instant),
+                samples(found, instant),
+                samples(&expected, instant),
                 "{key} in {range:?}"
             );
         }
@@ -224,21 +225,18 @@ impl World {
     }
 }
 
-/// Returns the times and values by series: all, or those that an instant selector returns.
-fn samples(all: &[Series], is_instant: bool) -> BTreeMap<&Labels, Vec<(Timestamp, u64)>> {
-    let mut by_labels = BTreeMap::new();
+/// Returns the times and values by series: all, or those that a selector returns at an `instant`.
+fn samples(all: &[Series], instant: Option<Timestamp>) -> BTreeMap<&Labels, Vec<(Timestamp, u64)>> {
+    let (mut by_labels, is_instant) = (BTreeMap::new(), instant.is_some());
     for series in all {
         let mut samples = &series.samples[..];
-        if is_instant {
-            samples = &samples[samples.len().saturating_sub(1)..];
+        if let Some(instant) = instant {
+            let end = samples.partition_point(|sample| sample.at <= instant);
+            samples = &samples[end.saturating_sub(1)..end];
         }
         let last_float = samples.last().map(|sample| sample.at);
-        assert!(
-            series
-                .histograms
-                .iter()
-                .all(|h| is_instant && Some(h.at) < last_float)
-        );
+        let is_hidden = |at| instant.is_some_and(|instant| at > instant || Some(at) < last_float);
+        assert!(series.histograms.iter().all(|one| is_hidden(one.at)));
         let shown = samples
             .iter()
             .filter(|s| !(is_instant && is_stale_nan(s.value)));

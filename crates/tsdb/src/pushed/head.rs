@@ -22,6 +22,8 @@ const MANY_SAMPLES: usize = 1 << 17;
 
 /// The number of earlier runs whose ordinals a new one may share. Each connection of a sender has other series of a page.
 const RECENT_RUNS: usize = 16;
+/// The head of a small group has at most about this many runs.
+const PREFETCHED_RUNS: usize = 48;
 
 /// A sample of a page.
 #[derive(Clone, Debug, PartialEq)]
@@ -181,6 +183,35 @@ impl HeadSamples {
             let histogram = self.histograms.get(index).map(|h| &**h);
             Some((self.values(i, found..found + 1).next()?, histogram))
         })
+    }
+
+    /// Returns the time of the newest run up to `at`, if that run has all the series `wanted`.
+    pub(crate) fn last_time_of_all(
+        &self,
+        mut wanted: impl Iterator<Item = u16>,
+        at: Timestamp,
+    ) -> Option<Timestamp> {
+        let runs = self.runs.iter().enumerate();
+        let (index, run) = (runs.filter(|(_, run)| run.at <= at)).max_by_key(|(_, run)| run.at)?;
+        let present = self.ordinals(index);
+        (wanted.all(|ordinal| present.contains(&ordinal))).then_some(run.at)
+    }
+
+    /// Returns a number that depends on the memory of the last runs and of the ordinals.
+    pub(crate) fn prefetch_runs(&self) -> usize {
+        let runs = self.runs.iter().rev().take(PREFETCHED_RUNS).step_by(2);
+        let ordinals = self.ordinals.iter().step_by(32).take(4);
+        runs.map(|run| run.offset).sum::<usize>()
+            + ordinals.map(|one| usize::from(*one)).sum::<usize>()
+            + self.stamps.last().map_or(0, |(first, _)| *first as usize)
+    }
+
+    /// The same for the values of the last `n_runs` in `range`.
+    pub(crate) fn prefetch_values(&self, range: TimeRange, n_runs: usize) -> usize {
+        let runs = self.runs.iter().rev().take(PREFETCHED_RUNS);
+        let runs = runs.filter(|run| range.contains(run.at)).take(n_runs);
+        let bytes = runs.flat_map(|run| self.values[run.offset..].iter().step_by(64).take(3));
+        bytes.map(|byte| usize::from(*byte)).sum()
     }
 
     fn samples(&self, run: usize) -> Range<usize> {

@@ -150,18 +150,6 @@ impl Head {
         }
     }
 
-    /// Returns false if the head of the pushed `group` has no sample in `range`.
-    pub(super) fn may_reach(&self, group: GroupKey, range: TimeRange) -> bool {
-        self.pushed_group(group).is_some_and(|pushed| {
-            pushed
-                .lock()
-                .pages
-                .iter()
-                .filter_map(|page| page.head.oldest())
-                .any(|oldest| oldest <= range.end())
-        })
-    }
-
     /// Returns the headers of the rows of `group`, among them those in `slots`.
     pub(super) fn headers(&self, group: GroupKey, slots: TimeRange) -> Vec<RowHeader> {
         match self.group(group) {

@@ -21,7 +21,7 @@ use model::{
     GroupContent, GroupKey, GroupSlice, GroupSummary, InstanceHash, LabelSetHash, Millis,
     SummaryOptions, TimeRange, Windows,
 };
-use parking_lot::Mutex;
+use parking_lot::{Mutex, MutexGuard};
 use roaring::RoaringBitmap;
 use smallvec::SmallVec;
 
@@ -35,8 +35,13 @@ use super::{
     store_reader::{ReadPurpose, StoreReader},
 };
 use crate::{
-    db::Tsdb, dictionary::Dictionary, error::TsdbError, group::Group, pushed::digest,
-    row::DictionaryId, thin::is_exact,
+    db::{Tsdb, state::head::Head},
+    dictionary::Dictionary,
+    error::TsdbError,
+    group::Group,
+    pushed::{PushedGroup, digest},
+    row::DictionaryId,
+    thin::is_exact,
 };
 
 /// The samples of a longer range are read again after their digest, since those of all groups may not fit into memory.
@@ -66,6 +71,8 @@ struct PinnedGroup {
     n_series: u64,
     /// A scraped group that was in memory. One that is created later has only dictionaries which the selection does not know.
     head: Option<Arc<Mutex<Group>>>,
+    /// The same for a pushed group.
+    pushed: Option<Arc<Mutex<PushedGroup>>>,
     /// Set for a pushed group if only volumes have selected series. Its other parts then do not matter.
     is_only_sealed: bool,
     /// The samples of a pushed group, which were read for its summary.
@@ -87,19 +94,19 @@ impl Selection {
             return Err(error);
         }
         let sheets = Sheets::new(&self.db, self.sealed, self.range);
-        let in_memory = self.db.head.groups.read();
         let pin = |(key, series): (GroupKey, GroupSelection)| {
             let group = PinnedGroup {
                 n_series: series.values().map(RoaringBitmap::len).sum(),
                 is_only_sealed: key.is_pushed() && sheets.cover(&series),
                 series,
-                head: in_memory.get(&key).cloned(),
+                head: None,
+                pushed: None,
                 slice: OnceLock::new(),
             };
             (key, group)
         };
-        let groups = self.groups.map(pin).collect();
-        drop(in_memory);
+        let mut groups: PinnedGroups = self.groups.map(pin).collect();
+        find_heads(&self.db.head, &mut groups);
         Ok(PinnedSelection {
             db: self.db,
             selector: self.selector,
@@ -108,6 +115,43 @@ impl Selection {
             range: self.range,
             view: self.view,
         })
+    }
+}
+
+/// Gives the `groups` that are in memory their heads.
+fn find_heads(head: &Head, groups: &mut PinnedGroups) {
+    let scraped = head.groups.read();
+    for (key, group) in groups.iter_mut().filter(|(key, _)| !key.is_pushed()) {
+        group.head = scraped.get(key).cloned();
+    }
+    drop(scraped);
+
+    let pushed = head.pushed_groups.read();
+    for (key, group) in groups.iter_mut().filter(|(key, _)| key.is_pushed()) {
+        group.pushed = pushed.get(key).cloned();
+    }
+}
+
+impl PinnedGroup {
+    /// Locks a pushed group, if its head may have selected series.
+    fn lock_pushed(&self) -> Option<MutexGuard<'_, PushedGroup>> {
+        let pushed = self.pushed.as_ref().filter(|_| !self.is_only_sealed);
+        pushed.map(|group| group.lock())
+    }
+
+    fn running_digest(&self, range: TimeRange) -> Option<u64> {
+        let group = self.pushed.as_ref()?.lock();
+        // Nobody keeps the digest of an evicted group up to date.
+        group.digest.of(range).filter(|_| !group.evicted)
+    }
+
+    /// Calls `visit` with each dictionary that is in memory.
+    fn for_each_dictionary(&self, visit: impl FnMut(&Dictionary)) {
+        if let Some(head) = &self.head {
+            head.lock().dictionaries.iter().for_each(visit);
+        } else if let Some(group) = self.lock_pushed() {
+            (group.pages.iter().map(|page| &page.dictionary)).for_each(visit);
+        }
     }
 }
 
@@ -161,7 +205,7 @@ impl PinnedSelection {
         } else if options.without_content {
             Some(GroupContent::Rows(Vec::new()))
         } else if options.with_running_digests
-            && let Some(digest) = self.running_digest(key)
+            && let Some(digest) = group.running_digest(self.range)
         {
             (digest != 0).then_some(GroupContent::RunningDigest(digest))
         } else if options.with_running_digests
@@ -331,26 +375,6 @@ impl PinnedSelection {
         GroupRead::begin(reader, key, series, self.range, needs, &self.view)
     }
 
-    fn running_digest(&self, key: GroupKey) -> Option<u64> {
-        self.db.head.pushed_group(key)?.lock().digest.of(self.range)
-    }
-
-    /// Calls `visit` with each dictionary of `group` that is in memory.
-    fn for_each_dictionary(
-        &self,
-        key: GroupKey,
-        group: &PinnedGroup,
-        visit: impl FnMut(&Dictionary),
-    ) {
-        match &group.head {
-            Some(head) => head.lock().dictionaries.iter().for_each(visit),
-            None if key.is_pushed() && !group.is_only_sealed => {
-                self.db.head.for_each_dictionary(key, visit)
-            }
-            None => {}
-        }
-    }
-
     /// Returns the instances of the selected series, ascending.
     fn instances(
         &self,
@@ -360,7 +384,7 @@ impl PinnedSelection {
     ) -> Result<Vec<InstanceHash>, TsdbError> {
         let (mut instances, mut in_memory) = (Vec::new(), SmallVec::<[DictionaryId; 4]>::new());
         let series = &group.series;
-        self.for_each_dictionary(key, group, |dictionary| {
+        group.for_each_dictionary(|dictionary| {
             if let Some(ordinals) = series.get(&dictionary.id) {
                 dictionary.instances(ordinals.iter(), &mut instances);
                 in_memory.push(dictionary.id);

@@ -54,7 +54,10 @@ impl PinnedSelection {
     ) -> Result<bool, TsdbError> {
         let is_in_head = match &group.head {
             Some(head) => may_reach(&self.view.head_of(&head.lock()), self.range),
-            None => !group.is_only_sealed && self.db.head.may_reach(key, self.range),
+            None => group.lock_pushed().is_some_and(|pushed| {
+                let mut oldest = pushed.pages.iter().filter_map(|page| page.head.oldest());
+                oldest.any(|oldest| oldest <= self.range.end())
+            }),
         };
         if is_in_head {
             return Ok(true);

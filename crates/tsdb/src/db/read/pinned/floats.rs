@@ -31,6 +31,7 @@ use crate::{
     },
     dictionary::{Dictionary, Reducer},
     group::{Group, HeadRow},
+    pushed::PushedGroup,
     row::{DictionaryId, Ordinal},
     table::Table,
     thin::MIN_ROWS_PER_EDGE,
@@ -53,6 +54,8 @@ pub struct FloatReader<'p> {
     max_series: u64,
     /// The time of an instant selector that needs nothing before the last row.
     latest: Option<Timestamp>,
+    /// The range up to the end of the last window. What follows matters only for series that another group may continue.
+    needed: TimeRange,
     label_names: Option<&'p [&'p str]>,
     reducer: Reducer,
     series: SeriesBuffers,
@@ -103,8 +106,14 @@ impl PinnedSelection {
             _ => MAX_SERIES_HOURS,
         };
         let n_hours = 1 + length.unsigned_abs() / 3_600_000;
+        let last_end = needs.windows.map_or(Timestamp::MAX, |windows| {
+            let n_later = i64::from(windows.n_steps.saturating_sub(1));
+            windows.first_end + Millis::new(windows.step.as_millis().saturating_mul(n_later))
+        });
+        let (start, end) = (self.range.start(), self.range.end());
         FloatReader {
             pinned: self,
+            needed: TimeRange::between(start, last_end.clamp(start, end)),
             max_series: MAX_SERIES.min(max_series_hours / n_hours),
             latest: self.view.latest(needs.windows, self.range),
             // Deletions are found by whole label sets.
@@ -129,12 +138,12 @@ impl<'p> FloatReader<'p> {
         mut visit: impl FnMut(Option<&[Series]>) -> Result<(), E>,
     ) -> Result<(), E> {
         keys.chunks(GROUPS_AT_ONCE).try_for_each(|keys| {
-            self.pinned.prefetch_samples(keys, self.latest);
+            self.pinned.prefetch_samples(keys, self.needed, self.latest);
             keys.iter().try_for_each(|key| visit(self.read(*key)))
         })
     }
 
-    /// Returns those series of a group that have samples in the range, with their staleness markers. Returns `None` if the group needs a
+    /// Returns those series of a group that have samples in the range, with their staleness markers. Those after the last window may be absent. Returns `None` if the group needs a
     /// merge, or cannot be read. [`PinnedSelection::open`] then has the series or the error.
     pub fn read(&mut self, key: GroupKey) -> Option<&[Series]> {
         let PinnedSelection { db, view, .. } = self.pinned;
@@ -194,25 +203,37 @@ impl<'p> FloatReader<'p> {
     }
 
     fn copy_head(&mut self, current: Current<'_>, latest: Option<Timestamp>) -> Option<()> {
-        let (head, copy) = (&self.pinned.db.head, &mut self.head);
+        let copy = &mut self.head;
         (copy.first_slot, copy.skipped_until) = (None, None);
         copy.times.clear();
         copy.samples.clear();
         copy.histograms.clear();
         copy.tables.clear();
-        if current.key.is_pushed() && !current.group.is_only_sealed {
-            let (key, range) = (current.key, self.pinned.range);
-            head.read_pushed_head(
-                key,
-                current.selection,
-                range,
-                &mut copy.tables,
-                &mut |_, _| {},
-            );
+        if let Some(group) = current.group.lock_pushed() {
+            self.copy_pages(current, &group, latest);
         } else if let Some(group) = &current.group.head {
             self.copy_rows(current, &group.lock(), latest)?;
         }
         Some(())
+    }
+
+    /// Copies the head of a pushed `group`.
+    fn copy_pages(&mut self, current: Current<'_>, group: &PushedGroup, latest: Option<Timestamp>) {
+        let range = self.needed;
+        for page in &group.pages {
+            let id = page.dictionary.id;
+            let Some(ordinals) = current.selection.get(&id) else {
+                continue;
+            };
+            let wanted = || ordinals.iter().filter_map(|one| u16::try_from(one).ok());
+            let last = (latest.filter(|_| current.selection.len() == 1))
+                .and_then(|at| page.head.last_time_of_all(wanted(), at))
+                .filter(|last| range.contains(*last));
+            self.head.skipped_until = last;
+
+            let range = TimeRange::between(last.unwrap_or(range.start()), range.end());
+            (self.head.tables).extend(page.head.tables(id, range, wanted(), |_| 0));
+        }
     }
 
     /// Copies the head of a scraped `group`.
@@ -244,8 +265,10 @@ impl<'p> FloatReader<'p> {
         let last = latest.and_then(|at| self.last_row(current, &rows, at));
         let header = last.map(|index| rows[index].header);
         self.head.skipped_until = header.map(|header| header.at.min(header.slot));
-        let rows = rows[last.unwrap_or(0)..].iter();
-        let rows = rows.filter(|row| range.contains(row.header.at));
+        let rows = &rows[last.unwrap_or(0)..];
+        let is_needed = |row: &HeadRow| row.header.at <= self.needed.end();
+        let rows = &rows[..rows.iter().rposition(is_needed).map_or(0, |last| last + 1)];
+        let rows = rows.iter().filter(|row| range.contains(row.header.at));
         for row in rows {
             let Some(dictionary) = group.dictionary(row.values.dictionary()) else {
                 continue;
@@ -364,9 +387,9 @@ impl<'p> FloatReader<'p> {
 
     /// Finds the labels of the selected series of the dictionary `id`, in memory or else in the store. Returns `None` if that fails.
     fn load_labels(&mut self, current: Current<'_>, id: DictionaryId) -> Option<()> {
-        let (pinned, ordinals) = (self.pinned, current.selection.get(&id)?);
+        let ordinals = current.selection.get(&id)?;
         if !self.series.has_dictionary(id) {
-            pinned.for_each_dictionary(current.key, current.group, |dictionary| {
+            current.group.for_each_dictionary(|dictionary| {
                 if dictionary.id == id {
                     self.add_labels(current, dictionary, ordinals);
                 }

@@ -4,8 +4,8 @@
 //! a query would mostly wait for these. Here each link is followed for all groups in one short loop, whose loads overlap.
 use std::hint::black_box;
 
-use model::{GroupKey, Timestamp};
-use parking_lot::MutexGuard;
+use model::{GroupKey, TimeRange, Timestamp};
+use parking_lot::{Mutex, MutexGuard};
 use roaring::RoaringBitmap;
 use smallvec::SmallVec;
 
@@ -13,19 +13,38 @@ use super::{PinnedGroup, PinnedSelection};
 use crate::{
     db::read::select::GroupSelection,
     group::{Group, HeadRow},
+    pushed::{Page, PushedGroup},
 };
 
 /// What this many groups need fits into the second level of the cache.
 pub(super) const GROUPS_AT_ONCE: usize = 16;
 
 /// Some locked groups, each with its selected series.
-struct Heads<'p>(SmallVec<[(MutexGuard<'p, Group>, &'p GroupSelection); GROUPS_AT_ONCE]>);
+struct Heads<'p, G>(SmallVec<[(MutexGuard<'p, G>, &'p GroupSelection); GROUPS_AT_ONCE]>);
 
-impl Heads<'_> {
+impl<'p, G> Heads<'p, G> {
+    /// Locks `heads`. It skips those that are locked, and so waits for none while it holds others.
+    fn lock(heads: impl Iterator<Item = (&'p Mutex<G>, &'p GroupSelection)>) -> Self {
+        let heads = SmallVec::<[_; GROUPS_AT_ONCE]>::from_iter(heads);
+        // Taking a lock waits for all earlier loads, and looking at it does not.
+        black_box(heads.iter().filter(|(head, _)| head.is_locked()).count());
+
+        let locked =
+            (heads.into_iter()).filter_map(|(head, series)| Some((head.try_lock()?, series)));
+        Self(locked.collect())
+    }
+
     /// Calls `load` for each group. Its result must depend on the memory that is to be loaded.
-    fn load(&self, load: impl Fn(&Group, &GroupSelection) -> usize) {
+    fn load(&self, load: impl Fn(&G, &GroupSelection) -> usize) {
         let all = self.0.iter().map(|(group, series)| load(group, series));
         black_box(all.fold(0, |a, b| a ^ b));
+    }
+}
+
+impl Heads<'_, PushedGroup> {
+    /// Calls `load` for the last page of each group. That is the only one of a small group.
+    fn load_page(&self, load: impl Fn(&Page, &GroupSelection) -> usize) {
+        self.load(|group, series| group.pages.last().map_or(0, |page| load(page, series)));
     }
 }
 
@@ -42,44 +61,63 @@ impl PinnedSelection {
                     ends.into_iter().flatten().map(load_row).sum::<usize>()
                         ^ group.current().prefetch()
                 });
+                lock_pushed(some.values()).load_page(|page, _| {
+                    page.dictionary.prefetch() ^ usize::from(page.head.oldest().is_some())
+                });
                 some.keys().copied()
             })
     }
 
-    /// Loads the labels of the groups `keys`, and their values in the range. For an instant selector, only the `latest` ones are needed.
-    pub(super) fn prefetch_samples(&self, keys: &[GroupKey], latest: Option<Timestamp>) {
-        let heads = self.lock_heads(keys.iter().filter_map(|key| self.groups.get(key)));
+    /// Loads the labels of the groups `keys`, and their values in `range`. For an instant selector, only the `latest` ones are needed.
+    pub(super) fn prefetch_samples(
+        &self,
+        keys: &[GroupKey],
+        range: TimeRange,
+        latest: Option<Timestamp>,
+    ) {
+        let groups = keys.iter().filter_map(|key| self.groups.get(key));
+        let groups = SmallVec::<[_; GROUPS_AT_ONCE]>::from_iter(groups);
+        let n_rows = |series: &GroupSelection| match latest {
+            Some(_) if series.len() == 1 => 1,
+            _ => usize::MAX,
+        };
+
+        let heads = self.lock_heads(groups.iter().copied());
         heads.load(|group, series| group.current().prefetch_pairs(first_ordinal(series)));
         heads.load(|group, _| group.rows.iter().map(load_row).sum());
         heads.load(|group, series| group.current().prefetch_texts(first_ordinal(series)));
-
         heads.load(|group, series| {
-            let needs_one_row = latest.is_some() && series.len() == 1;
-            let n_rows = if needs_one_row { 1 } else { usize::MAX };
             let (rows, first) = (group.rows.iter().rev(), first_ordinal(series) as usize);
-            let rows = rows.filter(|row| self.range.contains(row.header.at));
-            rows.take(n_rows)
+            let rows = rows.filter(|row| range.contains(row.header.at));
+            rows.take(n_rows(series))
                 .map(|row| row.values.prefetch(first))
                 .sum()
         });
+        drop(heads);
+
+        let pushed = lock_pushed(groups.into_iter());
+        pushed.load_page(|page, series| page.dictionary.prefetch_pairs(first_ordinal(series)));
+        pushed.load_page(|page, _| page.head.prefetch_runs());
+        pushed.load_page(|page, series| page.dictionary.prefetch_texts(first_ordinal(series)));
+        pushed.load_page(|page, series| page.head.prefetch_values(range, n_rows(series)));
     }
 
-    /// Locks the heads of `groups`. It skips those that are locked, and so waits for none while it holds others.
-    fn lock_heads<'p>(&self, groups: impl Iterator<Item = &'p PinnedGroup>) -> Heads<'p> {
-        let pinned = groups.filter_map(|group| Some((group.head.as_deref()?, &group.series)));
-        let pinned = SmallVec::<[_; GROUPS_AT_ONCE]>::from_iter(pinned);
-        // Taking a lock waits for all earlier loads, and looking at it does not.
-        black_box(pinned.iter().filter(|(head, _)| head.is_locked()).count());
-
-        let locked =
-            (pinned.into_iter()).filter_map(|(head, series)| Some((head.try_lock()?, series)));
-        let heads = Heads(locked.collect());
+    /// Locks the heads of the scraped ones among `groups`.
+    fn lock_heads<'p>(&self, groups: impl Iterator<Item = &'p PinnedGroup>) -> Heads<'p, Group> {
+        let heads =
+            Heads::lock(groups.filter_map(|group| Some((group.head.as_deref()?, &group.series))));
         heads.load(|group, _| {
             let has_changed = self.view.is_overtaken_in(group) | !self.view.sees_all_of(group);
             group.rows.len() ^ group.dictionaries.len() ^ usize::from(has_changed)
         });
         heads
     }
+}
+
+/// Locks the heads of the pushed ones among `groups`.
+fn lock_pushed<'p>(groups: impl Iterator<Item = &'p PinnedGroup>) -> Heads<'p, PushedGroup> {
+    let groups = groups.filter(|group| !group.is_only_sealed);
+    Heads::lock(groups.filter_map(|group| Some((group.pushed.as_deref()?, &group.series))))
 }
 
 /// Returns the first selected ordinal of the newest dictionary.
