@@ -212,6 +212,16 @@ impl TryFrom<v1::TimeRange> for TimeRange {
 
 impl From<&Target> for v1::Target {
     fn from(target: &Target) -> Self {
+        Self {
+            discovered: Some((&target.discovered).into()),
+            ..Self::without_discovered(target)
+        }
+    }
+}
+
+impl v1::Target {
+    /// Converts all of `target` but its discovered labels.
+    pub fn without_discovered(target: &Target) -> Self {
         let settings = &target.settings;
         let overrides = settings.overrides.as_deref();
         let param = |(name, values): &(String, Vec<String>)| v1::Param {
@@ -220,7 +230,7 @@ impl From<&Target> for v1::Target {
         };
         Self {
             labels: Some((&target.labels).into()),
-            discovered: Some((&target.discovered).into()),
+            discovered: None,
             job: target.job.clone(),
             section: target.section,
             scheme: settings.scheme.clone(),

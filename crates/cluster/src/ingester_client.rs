@@ -253,8 +253,9 @@ impl IngesterClient {
     /// [`IngesterError`]
     pub async fn targets(
         mut self,
+        request: v1::TargetsRequest,
     ) -> Result<(Arc<Coverage>, Vec<v1::TargetStatus>), IngesterError> {
-        let answer = self.rpc.targets(v1::TargetsRequest {}).await?;
+        let answer = self.rpc.targets(request).await?;
         let coverage = self.coverage_of(&answer).await?;
         let (mut batches, mut targets) = (answer.into_inner(), Vec::new());
         while let Some(batch) = batches.message().await? {

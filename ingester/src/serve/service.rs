@@ -199,11 +199,11 @@ impl Ingester for Service {
 
     async fn targets(
         &self,
-        _: Request<v1::TargetsRequest>,
+        request: Request<v1::TargetsRequest>,
     ) -> Result<Response<Self::TargetsStream>, Status> {
         self.0.metrics.count_call("Targets");
-        let targets = self.0.targets.all();
-        let targets = targets.into_iter().map(|state| target_status(&state));
+        let (targets, request) = (self.0.targets.all(), request.into_inner());
+        let targets = (targets.into_iter()).map(move |state| target_status(&state, request));
         let messages = batches::messages(targets, |targets| v1::TargetsResponse { targets });
         Ok(self.with_current_version(messages))
     }
@@ -314,15 +314,19 @@ impl Ingester for Service {
     }
 }
 
-fn target_status(state: &TargetState) -> v1::TargetStatus {
+fn target_status(state: &TargetState, request: v1::TargetsRequest) -> v1::TargetStatus {
     let last = state.last_scrape();
     let health = match last.health {
         Health::Unknown => target_status::Health::Unknown,
         Health::Up => target_status::Health::Up,
         Health::Down => target_status::Health::Down,
     };
+    let target = match request.without_discovered {
+        true => v1::Target::without_discovered(&state.target),
+        false => (&state.target).into(),
+    };
     v1::TargetStatus {
-        target: Some((&state.target).into()),
+        target: Some(target),
         key: state.key.0,
         rank: u32::from(state.rank),
         health: health.into(),

@@ -336,7 +336,7 @@ impl Harness {
     }
 
     pub(crate) async fn targets(&self) -> Vec<v1::TargetStatus> {
-        let response = self.client().targets(v1::TargetsRequest {}).await;
+        let response = self.client().targets(v1::TargetsRequest::default()).await;
         let batches = all(response.unwrap()).await.into_iter();
         batches.flat_map(|batch| batch.targets).collect()
     }

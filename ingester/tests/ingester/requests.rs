@@ -228,7 +228,10 @@ async fn wait_until(check: impl AsyncFn() -> Result<(), String>) {
 /// Waits until the ingester has started on its thread and stored three samples of `m`.
 async fn wait_for_samples(harness: &Harness) {
     wait_until(async || {
-        let answer = harness.client().targets(proto::v1::TargetsRequest {}).await;
+        let answer = harness
+            .client()
+            .targets(proto::v1::TargetsRequest::default())
+            .await;
         answer.map_err(|status| status.to_string())?;
         match harness.values("m").await.len() {
             3.. => Ok(()),

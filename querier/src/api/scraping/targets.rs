@@ -61,23 +61,16 @@ pub(crate) async fn targets(State(api): State<Arc<Api>>, params: Params) -> Answ
     let state = params.get("state").to_lowercase();
     let wants = |what: &str| ["", "any", what].contains(&state.as_str());
     let (discovered, scraped) = tokio::join!(discovered(&api), scrapes(&api));
-    let (scrapes, mut warnings) = scraped?;
+    let ((scrapes, warnings), discovered) = match discovered {
+        Ok(discovered) => (scraped?, discovered),
+        Err(why) => as_ingesters_know(&api, &why).await?,
+    };
     let cluster = api.engine.cluster()?;
     let Discovered {
         mut active,
         mut dropped,
         n_dropped,
-    } = discovered.unwrap_or_else(|why| {
-        // Without a leader, the ingesters still report the targets that they scrape.
-        warnings.push(format!(
-            "targets are shown as the ingesters know them: {why}"
-        ));
-        Discovered {
-            active: scrapes.values().map(|(target, _)| target.clone()).collect(),
-            dropped: Vec::new(),
-            n_dropped: BTreeMap::new(),
-        }
-    });
+    } = discovered;
     active.sort_by_cached_key(|target| (target.job.clone(), target.url()));
     dropped.sort();
     let pool = params.get("scrapePool");
@@ -108,6 +101,23 @@ pub(crate) async fn targets(State(api): State<Arc<Api>>, params: Params) -> Answ
         }
     });
     Ok(reply.with_warnings(warnings))
+}
+
+/// Returns the scrapes with their warnings, and the targets among them. That is all there is without a leader, for the reason `why`.
+async fn as_ingesters_know(
+    api: &Api,
+    why: &str,
+) -> Result<((Scrapes, Vec<String>), Discovered), ApiError> {
+    let (mut scrapes, mut warnings) = ask_ingesters(api, v1::TargetsRequest::default()).await?;
+    keep_visible(api, &mut scrapes);
+    warnings.push(format!(
+        "targets are shown as the ingesters know them: {why}"
+    ));
+    let discovered = Discovered {
+        active: scrapes.values().map(|(target, _)| target.clone()).collect(),
+        ..Discovered::default()
+    };
+    Ok(((scrapes, warnings), discovered))
 }
 
 /// Returns the last scrape of `target`, under whichever of its keys it is scraped.
@@ -257,20 +267,31 @@ async fn discovered(api: &Api) -> Result<Discovered, String> {
     })
 }
 
-/// Returns the last scrapes of the caller's targets on all ingesters, and warnings if some did not answer.
+/// Returns the last scrapes of the caller's targets on all ingesters, and warnings if some did not answer. The targets lack their discovered labels.
 pub(crate) async fn scrapes(api: &Api) -> Result<(Scrapes, Vec<String>), ApiError> {
     let (mut scrapes, warnings) = scrapes_of_all_teams(api).await?;
-    scrapes.retain(|_, (target, _)| api.engine.visible().has(&target.labels));
+    keep_visible(api, &mut scrapes);
     Ok((scrapes, warnings))
 }
 
+fn keep_visible(api: &Api, scrapes: &mut Scrapes) {
+    scrapes.retain(|_, (target, _)| api.engine.visible().has(&target.labels));
+}
+
 pub(crate) async fn scrapes_of_all_teams(api: &Api) -> Result<(Scrapes, Vec<String>), ApiError> {
-    let now = api.engine.components.clock.now();
-    let asked = api
-        .engine
-        .reader
-        .ask(TimeRange::at(now), Purpose::State, IngesterClient::targets)
-        .await?;
+    let request = v1::TargetsRequest {
+        without_discovered: true,
+    };
+    ask_ingesters(api, request).await
+}
+
+async fn ask_ingesters(
+    api: &Api,
+    request: v1::TargetsRequest,
+) -> Result<(Scrapes, Vec<String>), ApiError> {
+    let now = TimeRange::at(api.engine.components.clock.now());
+    let ask = |ingester: IngesterClient| ingester.targets(request);
+    let asked = api.engine.reader.ask(now, Purpose::State, ask).await?;
     let warnings = asked.warning().into_iter().collect();
     let mut scrapes = Scrapes::new();
     let statuses = asked.answers.into_iter();
