@@ -5,6 +5,7 @@ mod exemplars;
 mod export;
 mod local;
 mod metadata;
+mod picks;
 mod pinned;
 mod probes;
 mod pushdown;

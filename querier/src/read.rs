@@ -91,6 +91,8 @@ struct Shortcuts {
     instances_suffice: bool,
     /// Whether a replica that has only copies of a group leaves it to their writer.
     writers_suffice: bool,
+    /// Whether ingesters read the groups that are probably theirs without a second call.
+    picks: bool,
 }
 
 /// The series of a [`Request`].
@@ -243,6 +245,7 @@ impl Reader {
             running_digests: true,
             instances_suffice: true,
             writers_suffice: true,
+            picks: true,
             thinned_samples: request.foreign.is_empty() && packs.is_none_or(|packs| packs.is_alone),
         };
         loop {
@@ -265,7 +268,8 @@ impl Reader {
             match retry {
                 Retry::Outdated => {}
                 Retry::InstancesShared => shortcuts.instances_suffice = false,
-                Retry::NeedsCopies => shortcuts.writers_suffice = false,
+                Retry::NeedsCopies => (shortcuts.writers_suffice, shortcuts.picks) = (false, false),
+                Retry::PicksConflict => shortcuts.picks = false,
                 Retry::DigestsDiffer => shortcuts.running_digests = false,
                 Retry::NeedsRawSamples => shortcuts.thinned_samples = false,
                 Retry::Without(node) => excluded.push(node),

@@ -23,6 +23,7 @@ mod local_ingester;
 mod membership;
 mod pages;
 pub mod partial;
+mod picks;
 mod reads;
 mod role;
 mod seen;
@@ -52,7 +53,10 @@ pub use ingester_client::{
 pub use local_ingester::LocalIngester;
 pub use membership::{Load, Membership};
 pub use pages::PageGuard;
-pub use reads::{Aggregation, Division, Pin, ReadBatch, ReadBatches, ReadMode, SummaryRequest};
+pub use picks::{PickRequest, PickRule, Picks};
+pub use reads::{
+    Aggregation, Division, Pin, ReadBatch, ReadBatches, ReadMode, SentQuery, SummaryRequest,
+};
 pub use role::{MemberChannels, callee, check_role, role_label, role_name};
 pub use seen::Seen;
 pub use state::{Cluster, ring_members};

@@ -2,8 +2,9 @@
 //!
 //! ```text
 //! SummaryRequest -> batches of summaries or of samples -> Pin::read -> batches of samples or of aggregates
+//!                   └─ picks ─────────────────────────> Pin::read_picked, without another call
 //! ```
-use std::{collections::BTreeMap, sync::Arc};
+use std::{collections::BTreeMap, error::Error, num::NonZeroUsize, sync::Arc};
 
 use futures::stream::BoxStream;
 use model::{
@@ -13,7 +14,7 @@ use promql::{Plan, partial::Partial, source::Selection};
 use proto::{WireError, v1};
 use tonic::Status;
 
-use crate::{ArchiveReport, ArchiveShare};
+use crate::{ArchiveReport, ArchiveShare, PickRequest, Picks, partial};
 
 /// The first call of a query to an ingester.
 #[derive(Clone, Debug)]
@@ -34,6 +35,8 @@ pub struct SummaryRequest {
     pub archived: Option<ArchiveShare>,
     /// The ingester may leave out the groups of which it has only copies from one of these.
     pub writers: Vec<NodeId>,
+    /// Which groups the ingester may read at once.
+    pub picks: PickRequest,
 }
 
 /// A query whose aggregations ingesters may compute over their groups.
@@ -43,6 +46,35 @@ pub struct Aggregation {
     pub text: Arc<str>,
     /// The steps, windows and functions.
     pub plan: Arc<Plan>,
+}
+
+/// An [`Aggregation`] on its way to an ingester.
+#[derive(Clone, Debug)]
+pub enum SentQuery {
+    /// From this process.
+    Planned(Aggregation),
+    /// From another process.
+    Encoded(v1::PlannedQuery),
+}
+
+impl SentQuery {
+    /// Returns the plan. That of another process is recreated for an evaluation on `threads` threads, which may take long.
+    ///
+    /// # Errors
+    /// If this build would not arrive at the same plan.
+    pub fn plan(&self, threads: NonZeroUsize) -> Result<Arc<Plan>, Box<dyn Error>> {
+        match self {
+            Self::Planned(query) => Ok(Arc::clone(&query.plan)),
+            Self::Encoded(message) => partial::plan(message, threads).map(Arc::new),
+        }
+    }
+
+    pub(crate) fn message(&self) -> v1::PlannedQuery {
+        match self {
+            Self::Planned(query) => partial::query_message(&query.text, &query.plan),
+            Self::Encoded(message) => message.clone(),
+        }
+    }
 }
 
 /// What [`Pin::read`] returns of each group.
@@ -55,7 +87,7 @@ pub enum ReadMode {
     /// The states of the cuts of a query.
     Aggregated {
         /// The query.
-        query: Aggregation,
+        query: SentQuery,
         /// How the groups are aggregated.
         division: Division,
     },
@@ -85,6 +117,8 @@ pub struct ReadBatch {
     pub archived: Option<ArchiveReport>,
     /// The groups that can be read from the [`Pin`].
     pub summaries: Vec<GroupSummary>,
+    /// What the ingester reports in place of other summaries, for the unit to which the selection belongs.
+    pub picks: Option<Picks>,
     /// The samples of groups.
     pub slices: Vec<GroupSlice>,
     /// The corrupt data that `slices` lack.
@@ -113,6 +147,9 @@ pub trait Pin: Send + Sync {
         groups: Vec<GroupKey>,
         mode: ReadMode,
     ) -> ReadBatches;
+
+    /// Returns the same for all picked groups. A caller that has got picks calls this once, or drops the pin.
+    fn read_picked(self: Arc<Self>) -> ReadBatches;
 }
 
 impl From<&SummaryRequest> for v1::SummarizeRequest {
@@ -141,6 +178,7 @@ impl From<&SummaryRequest> for v1::SummarizeRequest {
             max_small_series: request.max_small_series,
             archived: request.archived.as_ref().map(Into::into),
             writers: request.writers.iter().map(|node| node.0).collect(),
+            picks: (!request.picks.units.is_empty()).then(|| (&request.picks).into()),
         }
     }
 }
@@ -183,6 +221,7 @@ impl TryFrom<v1::SummarizeRequest> for SummaryRequest {
             max_small_series: request.max_small_series,
             archived: request.archived.map(TryInto::try_into).transpose()?,
             writers: request.writers.into_iter().map(NodeId).collect(),
+            picks: request.picks.map(Into::into).unwrap_or_default(),
         })
     }
 }

@@ -20,6 +20,11 @@ impl Sharing {
         }
     }
 
+    /// Returns true if a group has `hash`.
+    pub fn has(&self, hash: u64) -> bool {
+        self.owners.contains_key(&hash)
+    }
+
     /// Makes room for `n` more hashes.
     pub fn reserve(&mut self, n: usize) {
         self.owners.reserve(n);

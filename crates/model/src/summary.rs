@@ -85,7 +85,7 @@ pub struct SummaryOptions {
 }
 
 /// Identifies the selected samples of a group.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub enum GroupContent {
     /// The rows of a scraped group, ascending by slot. Rows with the same slot and stamp are copies of one scrape.
     Rows(Vec<RowRun>),
@@ -97,7 +97,7 @@ pub enum GroupContent {
 }
 
 /// Evenly spaced rows with the same stamp.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct RowRun {
     /// The slot of the first row.
     pub first: Timestamp,

@@ -1,13 +1,13 @@
 //! Reads or aggregates the groups that a query has pinned.
 use std::{num::NonZeroUsize, sync::Arc, time::Duration};
 
-use cluster::{Aggregation, Division, Pin, ReadBatch, ReadBatches, ReadMode, SummaryRequest};
+use cluster::{Division, Pin, ReadBatch, ReadBatches, ReadMode, SentQuery, SummaryRequest};
 use futures::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
 use merge::Groups;
 use model::{Damage, GroupKey, GroupSlice, Windows};
 use parking_lot::Mutex;
 use prometheus_client::metrics::gauge::Gauge;
-use promql::{Check, Clock, EvalError};
+use promql::{Check, Clock, EvalError, Plan};
 use runtime::{AllocationCounter, Canceled, Chain, MemoryLimits, Offload, RequestMemory};
 use tokio::{
     sync::Semaphore,
@@ -16,7 +16,10 @@ use tokio::{
 use tonic::Status;
 use tsdb::{ErrorKind, Needs, TsdbError};
 
-use super::selected::{Selected, Unreadable};
+use super::{
+    picks::PickedJob,
+    selected::{Selected, Unreadable},
+};
 use crate::{batches::Messages, error::status, node::Node};
 
 /// Queries may take one of this many parts of the memory.
@@ -79,7 +82,8 @@ pub(super) struct PinnedQuery {
     pub(super) selections: Vec<Selected>,
     /// The windows of each selection, if its series may be thinned.
     pub(super) windows: Vec<Option<Windows>>,
-    pub(super) resources: Arc<QueryResources>,
+    pub(super) picked: Vec<PickedJob>,
+    resources: Arc<QueryResources>,
     pub(super) memory: Arc<RequestMemory>,
     aggregations: Arc<Semaphore>,
     max_queued: Duration,
@@ -103,16 +107,6 @@ pub(super) struct SampleOptions {
     pub(super) is_thinned: bool,
 }
 
-impl SampleOptions {
-    /// Returns the options of `Read`, which fails if data is damaged.
-    pub(super) const fn of_read(is_thinned: bool) -> Self {
-        Self {
-            on_damage: OnDamage::Fail,
-            is_thinned,
-        }
-    }
-}
-
 impl PinnedQuery {
     /// Returns a query without selections, which counts in `n_open` until it is dropped.
     pub(super) fn new(
@@ -133,6 +127,7 @@ impl PinnedQuery {
         Self {
             selections: Vec::new(),
             windows: Vec::new(),
+            picked: Vec::new(),
             resources: Arc::clone(resources),
             memory: Arc::new(allowance.memory.new_request()),
             aggregations: Arc::clone(aggregations),
@@ -154,6 +149,36 @@ impl PinnedQuery {
                 Err(EvalError::TooMuchMemory)
             }
         })
+    }
+
+    /// Returns the groups `keys` of a selection, or the states of aggregations over them. Fails if data is damaged.
+    pub(super) fn groups<M: Send + 'static>(
+        self: Arc<Self>,
+        selection: usize,
+        keys: Vec<GroupKey>,
+        mode: ReadMode,
+        encode: Encode<M>,
+    ) -> Messages<M> {
+        if let ReadMode::Aggregated { query, division } = mode {
+            return self.aggregates(selection, keys, division, query, encode);
+        }
+        let options = SampleOptions {
+            on_damage: OnDamage::Fail,
+            is_thinned: matches!(mode, ReadMode::Thinned),
+        };
+        self.samples(selection, keys, options, encode)
+    }
+
+    /// Returns the same for the picked groups, one selection after the other.
+    pub(super) fn picked_groups<M: Send + 'static>(
+        self: Arc<Self>,
+        encode: Encode<M>,
+    ) -> Messages<M> {
+        let jobs = stream::iter(self.picked.clone());
+        jobs.flat_map(move |job| {
+            Arc::clone(&self).groups(job.selection, job.groups, job.mode, encode)
+        })
+        .boxed()
     }
 
     /// Returns the samples of the groups `keys`. Each thread reads a batch when the caller is ready for it.
@@ -265,12 +290,12 @@ impl PinnedQuery {
 
     /// Returns the states of the cuts over the groups `keys`. After any error, the querier evaluates the query itself, and so finds the
     /// error to report.
-    pub(super) fn aggregates<M: Send + 'static>(
+    fn aggregates<M: Send + 'static>(
         self: Arc<Self>,
         selection: usize,
         keys: Vec<GroupKey>,
         division: Division,
-        query: impl Fn() -> Result<Aggregation, Status> + Send + Sync + 'static,
+        query: SentQuery,
         encode: Encode<M>,
     ) -> Messages<M> {
         let job = Arc::new((keys, division, query));
@@ -287,7 +312,8 @@ impl PinnedQuery {
                         // Released when the work ends, even if the caller is gone.
                         let (_permit, (keys, division, query)) = (permit, &*job);
                         this.limit(&canceled, |check| {
-                            this.aggregate(selection, keys, division, &query()?, check)
+                            let plan = query.plan(this.resources.threads).map_err(decline)?;
+                            this.aggregate(selection, keys, division, &plan, check)
                         })
                     };
                     offload.run(work).await
@@ -304,10 +330,9 @@ impl PinnedQuery {
         selection: usize,
         keys: &[GroupKey],
         division: &Division,
-        query: &Aggregation,
+        plan: &Plan,
         check: &Check<'_>,
     ) -> Result<Vec<ReadBatch>, Status> {
-        let plan = &*query.plan;
         if plan.selections.len() != self.selections.len() || plan.cuts_of(selection).is_empty() {
             return Err(decline("its plan differs from that of the querier"));
         }
@@ -356,17 +381,11 @@ impl Pin for PinnedQuery {
         groups: Vec<GroupKey>,
         mode: ReadMode,
     ) -> ReadBatches {
-        if let ReadMode::Aggregated { query, division } = mode {
-            return self.aggregates(
-                selection,
-                groups,
-                division,
-                move || Ok(query.clone()),
-                unencoded,
-            );
-        }
-        let options = SampleOptions::of_read(matches!(mode, ReadMode::Thinned));
-        self.samples(selection, groups, options, unencoded)
+        self.groups(selection, groups, mode, unencoded)
+    }
+
+    fn read_picked(self: Arc<Self>) -> ReadBatches {
+        self.picked_groups(unencoded)
     }
 }
 

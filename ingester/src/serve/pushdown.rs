@@ -7,7 +7,7 @@ use std::{
     },
 };
 
-use cluster::{Aggregation, Division, partial};
+use cluster::{Division, ReadMode, SentQuery};
 use futures::{StreamExt as _, stream};
 use model::GroupKey;
 use parking_lot::Mutex;
@@ -21,7 +21,7 @@ use proto::{
 use tonic::{Request, Response, Status};
 
 use super::{
-    pinned::{PinnedQuery, SampleOptions, decline},
+    pinned::{PinnedQuery, decline},
     sample_messages,
     service::Service,
 };
@@ -70,27 +70,36 @@ impl PushdownService {
         self.serving().metrics.count_call("Summarize");
         let encode = sample_messages::summarize;
         let (coverage, answer) = self.service.summarize(request, encode).await?;
-        let pinned = answer.has_summaries.then_some(answer.query);
-        let last = pinned.as_ref().map(|query| Ok(self.pin(query)));
+        let pinned = answer.has_summaries.then(|| Arc::clone(&answer.query));
+        let pin = pinned.as_ref().map(|query| self.pin(query));
+        let marker = |picked_follow| {
+            Ok(v1::SummarizeResponse {
+                pin,
+                picked_follow,
+                ..v1::SummarizeResponse::default()
+            })
+        };
+
+        let mut messages = answer.messages;
+        if !answer.query.picked.is_empty() {
+            let picked = answer.query.picked_groups(sample_messages::picked);
+            messages = (messages.chain(stream::iter([marker(true)])).chain(picked)).boxed();
+        }
+        let messages = messages.chain(stream::iter(pin.map(|_| marker(false))));
         Ok(Summaries {
             coverage,
-            messages: self
-                .service
-                .counted(answer.messages.chain(stream::iter(last)).boxed()),
+            messages: self.service.counted(messages.boxed()),
             pinned,
         })
     }
 
-    /// Makes `query` available to `Read`. Returns the message with its ID.
-    fn pin(&self, query: &Arc<PinnedQuery>) -> v1::SummarizeResponse {
+    /// Makes `query` available to `Read`. Returns its ID.
+    fn pin(&self, query: &Arc<PinnedQuery>) -> u64 {
         let id = self.next_pin.fetch_add(1, Ordering::Relaxed);
         let mut pins = self.pins.lock();
         pins.retain(|_, query| query.strong_count() > 0);
         pins.insert(id, Arc::downgrade(query));
-        v1::SummarizeResponse {
-            pin: Some(id),
-            ..v1::SummarizeResponse::default()
-        }
+        id
     }
 
     pub(super) fn groups(
@@ -104,26 +113,18 @@ impl PushdownService {
         let pinned =
             pinned.ok_or_else(|| Status::not_found("the selection is no longer pinned"))?;
         let keys = request.groups.into_iter().map(GroupKey).collect();
-        let messages = match request.query {
-            Some(query) => {
-                let threads = pinned.resources.threads;
-                let query = move || {
-                    Ok(Aggregation {
-                        plan: Arc::new(partial::plan(&query, threads).map_err(decline)?),
-                        text: query.text.as_str().into(),
-                    })
-                };
-                let division = Division {
+        let mode = match request.query {
+            Some(query) => ReadMode::Aggregated {
+                query: SentQuery::Encoded(query),
+                division: Division {
                     bundle_sizes: request.bundle_sizes,
                     is_nested: request.is_nested,
-                };
-                pinned.aggregates(selection, keys, division, query, encode)
-            }
-            None => {
-                let options = SampleOptions::of_read(request.accepts_thinned);
-                pinned.samples(selection, keys, options, encode)
-            }
+                },
+            },
+            None if request.accepts_thinned => ReadMode::Thinned,
+            None => ReadMode::Raw,
         };
+        let messages = pinned.groups(selection, keys, mode, encode);
         Ok(self.service.counted(messages))
     }
 

@@ -38,13 +38,29 @@ pub(super) fn summarize(batch: ReadBatch) -> Vec<v1::SummarizeResponse> {
         archived: Some(report.into()),
         ..empty()
     });
+    let picks = batch.picks.map(|picks| v1::SummarizeResponse {
+        picks: Some(picks.into()),
+        ..empty()
+    });
     changes
         .into_iter()
         .chain(archived)
+        .chain(picks)
         .chain(summaries)
         .chain(slices)
         .chain(damage)
         .collect()
+}
+
+/// The same for a `batch` of picked groups.
+pub(super) fn picked(batch: ReadBatch) -> Vec<v1::SummarizeResponse> {
+    let selection = batch.selection as u32;
+    let message = |part| v1::SummarizeResponse {
+        selection,
+        picked: Some(part),
+        ..Default::default()
+    };
+    read(batch).into_iter().map(message).collect()
 }
 
 /// Returns the messages of `batch` in an answer to `Read`.

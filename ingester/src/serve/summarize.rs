@@ -1,4 +1,4 @@
-//! The first call of a query: pins its selections, and sends the summaries or the samples of their groups.
+//! The first call of a query: pins its selections, and sends the summaries, the picks or the samples of their groups.
 use std::{iter::once, sync::Arc};
 
 use cluster::{ReadBatch, SummaryRequest};
@@ -11,6 +11,7 @@ use tsdb::{Copies, PinnedSelection};
 
 use super::{
     Serving,
+    picks::pick,
     pinned::{Encode, OnDamage, PinnedQuery, SampleOptions, damage, decline},
     selected::Selected,
 };
@@ -52,6 +53,8 @@ pub(super) async fn summarize<M: Send + 'static>(
     let changes = db.changes_since(DataVersion::default());
     let (isolation, canceled) = (db.isolate(), Canceled::default());
     let _guard = canceled.on_drop();
+    let replicas = Arc::clone(&serving.node.cluster.borrow().replicas);
+    let own = serving.node.id();
     let work = move || {
         let starts = request.selections.iter().map(|(one, _)| one.range.start());
         let mut copies = Copies::new(&request.writers, starts.min().unwrap_or_default());
@@ -96,6 +99,7 @@ pub(super) async fn summarize<M: Send + 'static>(
         if query.selections.len() > 1 {
             batches.extend(absences(&query));
         }
+        query.picked = pick(&request, own, &replicas, &mut batches);
 
         let has_summaries = batches.iter().any(|batch| !batch.summaries.is_empty());
         let version = ReadBatch {

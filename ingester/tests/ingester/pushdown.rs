@@ -2,8 +2,8 @@
 use std::{num::NonZeroU64, sync::Arc};
 
 use cluster::{
-    Aggregation, CoverageCache, IngesterClient, IngesterError, Pin, ReadBatch, ReadMode, Sessions,
-    SummaryRequest,
+    Aggregation, CoverageCache, IngesterClient, IngesterError, PickRequest, Pin, ReadBatch,
+    ReadMode, SentQuery, Sessions, SummaryRequest,
 };
 use futures::{FutureExt as _, TryStreamExt as _};
 use model::{DataVersion, Labels, Millis, NodeId, SparseColumn, Steps, SummaryOptions, TimeRange};
@@ -59,6 +59,7 @@ async fn aggregate(
         max_small_series: 0,
         archived: None,
         writers: Vec::new(),
+        picks: Default::default(),
         grouping_labels: Default::default(),
         selections: Vec::from_iter(
             plan.selections
@@ -85,7 +86,7 @@ async fn aggregate(
         last,
         groups,
         ReadMode::Aggregated {
-            query: aggregation,
+            query: SentQuery::Planned(aggregation),
             division: Default::default(),
         },
     );
@@ -125,6 +126,7 @@ async fn first_answer(selector: &str, summary: Option<SummaryOptions>) -> (usize
         max_small_series: 128,
         archived: None,
         writers: Vec::new(),
+        picks: Default::default(),
         grouping_labels: Default::default(),
         selections: vec![(plan.selections[0].clone(), summary)],
         max_memory: 4 << 20,
@@ -171,6 +173,78 @@ async fn a_pin_exists_until_the_querier_drops_it() {
         seconds(1).await;
         assert!(has_pins(0).await);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn picked_groups_arrive_in_the_first_call_and_the_others_stay_pinned() {
+    let harness = ingester().await;
+    let other = model::Target {
+        labels: Labels::from_pairs([("job", "a"), ("instance", "other")]),
+        ..target("a", "/other")
+    };
+    harness.exporter.page("/other", "m 5\n");
+    (harness.discoverer).assign(vec![target("a", "/metrics"), other.clone()]);
+    seconds(45).await;
+
+    let (text, steps) = ("sum(m)", Steps::Instant(harness.now()));
+    let plan = promql::plan(&promql::parse(text).unwrap(), steps, &Default::default()).unwrap();
+    let options = SummaryOptions {
+        with_instances: true,
+        ..SummaryOptions::default()
+    };
+    let selections = vec![(plan.selections[0].clone(), Some(options))];
+    let query = SentQuery::Planned(Aggregation {
+        text: text.into(),
+        plan: Arc::new(plan),
+    });
+    let sum = async |answer: cluster::ReadBatches| {
+        let batches: Vec<_> = answer.try_collect().await.unwrap();
+        let states = batches.into_iter().filter_map(|batch| batch.partial);
+        Vec::from_iter(states.map(|(_, state)| state.series[0].numbers[0]))
+    };
+
+    // The later queries use the session of the first.
+    let sessions = Sessions::default();
+    for contested in [vec![], vec![other.key().0], vec![]] {
+        let request = Arc::new(SummaryRequest {
+            max_small_series: 0,
+            archived: None,
+            writers: Vec::new(),
+            picks: PickRequest {
+                units: vec![vec![0]],
+                query: Some(query.clone()),
+                contested: contested.clone(),
+                ..PickRequest::default()
+            },
+            grouping_labels: Default::default(),
+            selections: selections.clone(),
+            max_memory: 4 << 20,
+            has_priority: false,
+            accepts_thinned: false,
+        });
+        let mut described = Vec::new();
+        let take = |batch: ReadBatch| {
+            described.extend(batch.summaries.iter().map(|summary| summary.group));
+            true
+        };
+        let answer = client(&harness, &sessions, NODE).summarize(request, take);
+        let pin = answer.await.unwrap().1.unwrap();
+        assert_eq!(Vec::from_iter(described.iter().map(|key| key.0)), contested);
+
+        let picked = sum(Arc::clone(&pin).read_picked()).await;
+        if described.is_empty() {
+            assert_eq!(picked, [205.0]);
+            continue;
+        }
+        let mode = ReadMode::Aggregated {
+            query: query.clone(),
+            division: Default::default(),
+        };
+        let rest = sum(pin.read(0, described, mode)).await;
+        assert_eq!((picked, rest), (vec![200.0], vec![5.0]));
+    }
+    seconds(1).await;
+    assert!(harness.page("/metrics").await.contains("_open_streams 0\n"));
 }
 
 #[tokio::test(start_paused = true)]

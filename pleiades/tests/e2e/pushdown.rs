@@ -1,8 +1,9 @@
 //! Ingesters aggregate their series, and `pleiades query explain` shows it.
 use anyhow::Context as _;
-use harness::{Api, Cluster, TIMEOUT, equal, until};
+use harness::{Api, Cluster, TIMEOUT, equal, until, write_request};
+use model::Labels;
 
-use crate::support::{Pages, pleiades, start_all, start_cluster};
+use crate::support::{Pages, now, pleiades, start_all, start_cluster};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn an_aggregation_is_pushed_down_unless_that_could_change_its_result() {
@@ -65,6 +66,61 @@ async fn an_alert_that_ingesters_filter_fires_while_other_shards_are_missing() {
         equal(alerts["alerts"][0]["state"].as_str(), Some("firing"))
     })
     .await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_query_of_settled_data_takes_one_call_to_each_ingester() {
+    let dir = tempfile::tempdir().unwrap();
+    std::fs::write(dir.path().join("prometheus.yml"), "").unwrap();
+    let members = [
+        "--discoverers=1",
+        "--ingesters=3",
+        "--rulers=0",
+        "--querier-arg=--web.enable-remote-write-receiver",
+        "--querier-arg=--query.max-small-series=0",
+        "--querier-arg=--query.hedge-delay=1m",
+    ];
+    let cluster = start_cluster(dir.path(), &members).await;
+    let (api, at) = (cluster.api(), now().floor() - 3.0 * 3600.0);
+    // Names with a colon have a group of their own, which shares its instances with other groups.
+    let series = [("m", 100), ("m:recorded", 10)].map(|(name, n_pods)| {
+        (0..n_pods).map(move |pod| {
+            let labels = Labels::from_pairs([("__name__", name), ("instance", &pod.to_string())]);
+            (labels, [(at as i64 * 1000, 2.0)])
+        })
+    });
+    let body = write_request(series.into_iter().flatten());
+    until("the samples are stored", async || {
+        api.write(body.clone()).await?;
+        cluster.is_repaired().await
+    })
+    .await;
+
+    let n_calls = async |method: &str| {
+        let metric = format!("pleiades_ingester_calls_total{{method=\"{method}\"}}");
+        let mut n_calls = 0;
+        for member in cluster.members_of("ingester").unwrap() {
+            n_calls += member.api().metric(&metric).await.unwrap_or(0);
+        }
+        n_calls
+    };
+    // Returns the calls of `Summarize` and `Read`.
+    let ask = async |expr: &str, n_series: usize, sum: f64| {
+        let before = (n_calls("Summarize").await, n_calls("Read").await);
+        let series = api.query(expr, Some(at)).await.unwrap();
+        let values = (series.iter()).map(|one| one.samples[0].1.parse::<f64>().unwrap());
+        assert_eq!((series.len(), values.sum()), (n_series, sum), "{expr}");
+        let after = (n_calls("Summarize").await, n_calls("Read").await);
+        (after.0 - before.0, after.1 - before.1)
+    };
+    // The first query finds out that all ingesters answer.
+    ask("sum(m)", 1, 200.0).await;
+    assert_eq!(ask("sum(m)", 1, 200.0).await, (3, 0));
+    assert_eq!(ask("m[5m]", 100, 200.0).await, (3, 0));
+
+    let sharing = "sum({__name__=~'m.*'})";
+    assert_eq!(ask(sharing, 1, 220.0).await.0, 6);
+    assert_eq!(ask(sharing, 1, 220.0).await.0, 3);
 }
 
 /// Checks that a small range query takes one round of calls each time, and that a larger one is cached.

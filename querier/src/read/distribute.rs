@@ -3,6 +3,8 @@
 //! ```text
 //! Summarize on every ingester -> for each group, a replica that has the merge result -> Read: states or samples
 //!                                └─ assign ───────────────────────────────────────┘    └─ dispatch ─────────┘
+//!                             -> the groups that an ingester has picked -> their states or samples, in the same call
+//!                                └─ picks ─────────────────────────────────────────────────────────────────────────┘
 //! ```
 //!
 //! `docs/internals/queries.md` explains why the result is that of merging all replicas.
@@ -12,6 +14,7 @@ mod batches;
 mod dispatch;
 mod jobs;
 mod moves;
+mod picks;
 #[cfg(test)]
 mod tests;
 
@@ -22,10 +25,11 @@ use std::{
 };
 
 use cluster::{
-    Aggregation, Cluster, IngesterClient, IngesterError, Pin, ReadBatch, SummaryRequest,
+    Aggregation, Cluster, IngesterClient, IngesterError, PickRequest, Pin, ReadBatch,
+    SummaryRequest,
 };
 use coverage::Coverage;
-use futures::{StreamExt as _, TryStreamExt as _, stream};
+use futures::{StreamExt as _, TryStreamExt as _, future::try_join, stream};
 use merge::Slices;
 use model::{
     Changes, Damage, DynSort as _, GroupContent, GroupSummary, Millis, NodeId, Outcome,
@@ -40,13 +44,14 @@ use self::{
     dispatch::dispatch,
     jobs::{Output, PinnedReplicas},
     moves::Moves,
+    picks::{Arriving, Picked},
 };
 use super::{
     Answers, Data, DataState, Gaps, Ingesters, Purpose, ReadError, Request, Response, Retry,
     Shortcuts,
     completeness::Needed,
     damage,
-    explain::{Explanation, id_of},
+    explain::{Explanation, Handling, id_of},
     fanout::Scope,
     fetch::Fetch,
 };
@@ -96,6 +101,8 @@ struct Pinned {
     kept_since: Timestamp,
     /// The ingesters to which it has left groups.
     needed_writers: Vec<NodeId>,
+    /// What it sends of the groups that it has picked.
+    picked: Mutex<Option<Arriving>>,
 }
 
 /// What the ingesters report in response to `Summarize`.
@@ -125,26 +132,39 @@ impl Distribution<'_> {
         };
         let (answers, reports) = self.survey().await?;
         self.check_writers(&answers)?;
-        let has_answered = |node| answers.answers.iter().any(|(other, _)| *other == node);
+        let replicas = |aggregation| PinnedReplicas {
+            distribution: self,
+            needed,
+            answers: &answers,
+            aggregation,
+            hedge: reports.hedge(),
+            begun,
+        };
         let (mut counts, mut reads) = (BTreeMap::new(), Vec::new());
+        let mut picked = BTreeMap::<NodeId, Picked>::new();
         for selection in 0..reports.surveys.len() {
             let aggregation = self.aggregation_of(selection);
             // The first side of a join takes the groups of all.
-            let sides = aggregation.map_or(vec![selection], |query| query.plan.sides_of(selection));
+            let sides = self.unit_of(selection);
+            let mut surveys = reports.take(&sides);
+            let mut n_picked = 0;
+            for (node, picks) in self.accept_picks(&mut surveys, &answers)? {
+                if !picks.groups.is_empty() {
+                    let handling =
+                        aggregation.map_or(Handling::SamplesNeeded, |_| Handling::Aggregated);
+                    *counts.entry(handling).or_default() += picks.groups.len();
+                    picked.entry(node).or_default().add(&picks);
+                    n_picked += picks.n_series;
+                }
+            }
+
             let mut groups =
-                Survey::groups(reports.take(&sides), aggregation.is_some(), has_answered);
-            self.check_shortcuts(selection, &groups, &answers)?;
+                Survey::groups(surveys, aggregation.is_some(), |node| answers.has(node));
+            self.check_shortcuts(selection, &groups, n_picked, &answers)?;
             for group in &groups {
                 *counts.entry(group.handling).or_default() += 1;
             }
-            let replicas = PinnedReplicas {
-                distribution: self,
-                needed,
-                answers: &answers,
-                aggregation,
-                hedge: reports.hedge(),
-                begun,
-            };
+            let replicas = replicas(aggregation);
             let selected = sides
                 .iter()
                 .map(|side| self.request.selections[*side].range);
@@ -167,16 +187,21 @@ impl Distribution<'_> {
         let reads = stream::iter(reads)
             .buffer_unordered(MAX_SELECTIONS)
             .try_concat();
-        let states = timeout_at(self.scope.deadline, reads).await;
-        let states = states.unwrap_or(Err(ReadError::Timeout));
+        let pickers = replicas(None);
+        let reads = try_join(reads, Box::pin(pickers.read_picked(&picked)));
+        let read = timeout_at(self.scope.deadline, reads).await;
+        let read = read.unwrap_or(Err(ReadError::Timeout));
+        let (mut states, outputs) = read.map_err(|error| self.fall_back(error))?;
+        states.extend(outputs.into_iter().flat_map(Output::commit));
+
         let mut data = Data::default();
-        for (cut, partial) in states.map_err(|error| self.fall_back(error))? {
+        for (cut, partial) in states {
             data.partials.entry(cut).or_default().push(partial);
         }
         data.slices = self.fetch.take();
         // The slices of an answer arrive one selection after the other, and an unfinished answer has only the first ones.
         let senders = Vec::from_iter(self.fetch.work.lock().keys().copied());
-        if let Some(node) = senders.into_iter().find(|node| !has_answered(*node)) {
+        if let Some(node) = senders.into_iter().find(|node| !answers.has(*node)) {
             self.do_without(node)?;
         }
         if data.slices.iter().any(Slices::needs_raw_samples) {
@@ -224,15 +249,16 @@ impl Distribution<'_> {
         Ok(())
     }
 
-    /// Fails if asking in another way costs less than reading the `groups` of `selection`.
+    /// Fails if asking in another way costs less than reading the `groups` of `selection`, and its `n_picked` other series.
     fn check_shortcuts(
         &self,
         selection: usize,
         groups: &[Group],
+        n_picked: u64,
         answers: &Answers<Pinned>,
     ) -> Result<(), ReadError> {
         let range = self.request.selections[selection].range;
-        let moves = Moves::of(groups, range, &answers.coverages);
+        let moves = Moves::of(groups, n_picked, range, &answers.coverages);
         // Each piece would have a warning of its own.
         if let Some((moves, reach)) = moves
             .as_ref()
@@ -245,12 +271,12 @@ impl Distribution<'_> {
             }
         }
         // Across a move, the exact digests differ, too.
-        if moves.is_none() && needs_exact_digests(groups) {
+        if moves.is_none() && needs_exact_digests(groups, n_picked) {
             return Err(Retry::DigestsDiffer.into());
         }
         if self.shortcuts.instances_suffice
             && self.may_compare_label_sets(selection)
-            && needs_label_sets(groups, range)
+            && needs_label_sets(groups, n_picked, range)
         {
             return Err(Retry::InstancesShared.into());
         }
@@ -269,6 +295,12 @@ impl Distribution<'_> {
                     && !plan.cuts_of(selection).is_empty()
                     && (self.may_join || plan.sides_of(selection).len() == 1)
             })
+    }
+
+    /// Returns the selections that are read together with `selection`, which is among them.
+    fn unit_of(&self, selection: usize) -> Vec<usize> {
+        let aggregation = self.aggregation_of(selection);
+        aggregation.map_or(vec![selection], |query| query.plan.sides_of(selection))
     }
 
     /// Returns true if groups without a common label set may be aggregated apart, and a selection is long enough to gain by that.
@@ -303,12 +335,18 @@ impl Distribution<'_> {
         };
         let grouping_labels = (0..self.request.selections.len())
             .filter_map(|selection| Some((selection, self.grouping_labels(selection)?)));
-        let reports = self.reports(
-            options,
-            grouping_labels.collect(),
-            is_alone && !is_last_strategy && self.shortcuts.thinned_samples,
-            self.writers(),
-        );
+        let grouping_labels = BTreeMap::from_iter(grouping_labels);
+        let picks = self.pick_request(|selection| {
+            options(selection).is_some_and(|options| !options.with_label_sets)
+                && !grouping_labels.contains_key(&selection)
+        });
+        let reports = self.reports(SummaryRequest {
+            grouping_labels,
+            accepts_thinned: is_alone && !is_last_strategy && self.shortcuts.thinned_samples,
+            writers: self.writers(),
+            picks,
+            ..self.summary_request(options)
+        });
         let ask = |node, client| Arc::clone(&reports).add_from(node, client);
         let answers = self.ingesters.ask(
             self.cluster,
@@ -320,28 +358,27 @@ impl Distribution<'_> {
         Ok((answers.await?, reports))
     }
 
-    /// Returns empty reports, with a request that has the `options` of each selection.
-    fn reports(
-        &self,
-        options: impl Fn(usize) -> Option<SummaryOptions>,
-        grouping_labels: BTreeMap<usize, Vec<String>>,
-        accepts_thinned: bool,
-        writers: Vec<NodeId>,
-    ) -> Arc<Reports> {
-        let is_last_strategy = self.request.strategy == Strategy::AllReplicas;
+    /// Returns a request with the `options` of each selection, and without shortcuts.
+    fn summary_request(&self, options: impl Fn(usize) -> Option<SummaryOptions>) -> SummaryRequest {
         let selections = self.request.selections.iter().enumerate();
-        let request = SummaryRequest {
+        SummaryRequest {
             selections: selections
                 .map(|(i, selection)| (selection.clone(), options(i)))
                 .collect(),
-            grouping_labels,
+            grouping_labels: BTreeMap::new(),
             max_memory: self.max_memory,
             has_priority: self.has_priority,
             max_small_series: self.max_small_series,
-            accepts_thinned,
+            accepts_thinned: false,
             archived: None,
-            writers,
-        };
+            writers: Vec::new(),
+            picks: PickRequest::default(),
+        }
+    }
+
+    /// Returns empty reports for the answers to `request`.
+    fn reports(&self, request: SummaryRequest) -> Arc<Reports> {
+        let is_last_strategy = self.request.strategy == Strategy::AllReplicas;
         let survey =
             |i: usize| {
                 Mutex::new(request.selections[i].1.map(|options| {
@@ -414,6 +451,16 @@ impl Distribution<'_> {
 }
 
 impl Answers<Pinned> {
+    fn of(&self, node: NodeId) -> Option<&Pinned> {
+        let answer = self.answers.iter().find(|(other, _)| *other == node);
+        answer.map(|(_, pinned)| pinned)
+    }
+
+    /// Returns true if `node` has described all its groups.
+    fn has(&self, node: NodeId) -> bool {
+        self.of(node).is_some()
+    }
+
     /// Iterates over the ingesters to which others have left groups, with repetitions.
     fn needed_writers(&self) -> impl Iterator<Item = NodeId> {
         (self.answers.iter()).flat_map(|(_, pinned)| pinned.needed_writers.iter().copied())
@@ -437,11 +484,12 @@ impl Reports {
         client: IngesterClient,
     ) -> Result<(Arc<Coverage>, Pinned), ReadError> {
         let (mut damage, mut changes, mut within_limits) = (Vec::new(), None, Ok(()));
-        let (mut kept_since, mut needed_writers) = (None, Vec::new());
+        let (mut kept_since, mut needed_writers, mut n_picked) = (None, Vec::new(), 0);
         let take = |mut batch: ReadBatch| {
             kept_since = kept_since.or(batch.kept_since);
             needed_writers.append(&mut batch.needed_writers);
             damage.append(&mut batch.damage);
+            n_picked += (batch.picks.as_ref()).map_or(0, |picks| picks.groups.len());
             changes = changes.or(batch.changes);
             self.add(node, batch);
             within_limits = self.fetch.check_limits();
@@ -461,6 +509,8 @@ impl Reports {
         })?;
         damage.dyn_sort_by(|a, b| (a.group, &a.text).cmp(&(b.group, &b.text)));
         damage.dedup();
+        let picked = (pin.clone().filter(|_| n_picked > 0))
+            .map(|pin| self.receive_picked(node, pin, n_picked, client.is_local()));
         Ok((
             coverage,
             Pinned {
@@ -470,6 +520,7 @@ impl Reports {
                 changes,
                 kept_since: kept_since.unwrap_or(Timestamp::MAX),
                 needed_writers,
+                picked: Mutex::new(picked),
             },
         ))
     }
@@ -483,6 +534,9 @@ impl Reports {
                 *self.hedge.lock() = None;
             }
             survey.add_summaries(node, batch.summaries);
+            if let Some(picks) = batch.picks {
+                survey.add_picks(node, picks);
+            }
             batch
                 .slices
                 .iter()

@@ -45,9 +45,12 @@ pub(crate) enum Retry {
     /// Many groups have an instance in common, so that comparing their label sets may save sending them.
     #[error("groups share instances")]
     InstancesShared,
-    /// Replicas have left groups to their writer, which is slow, has failed or has lost rows.
+    /// Replicas have left groups to an ingester that is slow, has failed or has lost rows.
     #[error("the copies of some groups are needed")]
     NeedsCopies,
+    /// An ingester has begun to read groups of which another one has other samples, or series.
+    #[error("the picks of ingesters conflict")]
+    PicksConflict,
     /// A thinned series would have to be merged with another group or replica.
     #[error("a thinned series must be merged")]
     NeedsRawSamples,

@@ -66,8 +66,8 @@ pub(crate) struct AskedIngester {
 /// What an ingester has done for a query.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Work {
-    /// The shards of the groups that it has sent or aggregated.
-    pub(crate) shards: BTreeSet<Shard>,
+    /// The shards of the groups that it has sent or aggregated, with repetitions.
+    shards: Vec<Shard>,
     pub(crate) n_series: u64,
     pub(crate) n_samples: u64,
     /// The number of further samples, for which summaries stood.
@@ -83,6 +83,10 @@ pub(crate) struct Work {
 }
 
 impl Work {
+    pub(crate) fn n_shards(&self) -> usize {
+        BTreeSet::from_iter(&self.shards).len()
+    }
+
     /// Adds the work for other steps, which has run at the same time.
     fn join(&mut self, other: Self) {
         self.add(&[], other.n_series, other.n_samples, other.n_omitted);

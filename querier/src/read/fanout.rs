@@ -9,6 +9,7 @@
 //! ingesters that it did not ask, and deletions that it did not name.
 mod answers;
 mod catalogs;
+mod contested;
 mod patience;
 mod round;
 mod writers;
@@ -25,6 +26,7 @@ use std::{
 
 use cluster::{Cluster, CoverageCache, IngesterClient, IngesterError, Sessions};
 use coverage::{Coverage, Lifetime};
+use futures::{FutureExt as _, TryFutureExt as _};
 use model::{DynSort as _, NodeId, TimeRange, Timestamp};
 use parking_lot::Mutex;
 use proto::v1;
@@ -33,7 +35,9 @@ use tokio::{sync::watch, time::Instant};
 use tokio_util::task::AbortOnDropHandle;
 use tonic::Status;
 
-use self::{answers::is_complete, catalogs::Contact, patience::Standing, round::Round};
+use self::{
+    answers::is_complete, catalogs::Contact, contested::Contested, patience::Standing, round::Round,
+};
 pub(crate) use self::{
     answers::{Answers, Failure},
     catalogs::LastCatalog,
@@ -63,6 +67,7 @@ pub(crate) struct Ingesters {
     overtaken: Arc<Mutex<HashMap<NodeId, Instant>>>,
     /// What each ingester has last reported as [`cluster::ReadBatch::kept_since`].
     kept_since: Arc<Mutex<HashMap<NodeId, Timestamp>>>,
+    contested: Arc<Mutex<Contested>>,
     coverages: CoverageCache,
     sessions: Sessions,
     contacts: Arc<Mutex<BTreeMap<NodeId, Contact>>>,
@@ -93,6 +98,7 @@ impl Ingesters {
             failures: Arc::default(),
             overtaken: Arc::default(),
             kept_since: Arc::default(),
+            contested: Arc::default(),
             coverages: CoverageCache::default(),
             sessions: Sessions::default(),
             contacts: Arc::default(),
@@ -361,17 +367,18 @@ impl Ingesters {
 
 /// Runs a call, which ends if the caller stops waiting.
 ///
-/// A remote call decodes its answer; in a task of its own, any core can do that. A local call only waits for other threads.
-pub(super) async fn run_call<T: Send + 'static>(
+/// A remote call decodes its answer; in a task of its own, any core can do that, and it begins at once. A local call only waits for other threads.
+pub(super) fn run_call<T: Send + 'static>(
     call: impl Future<Output = T> + Send + 'static,
     is_local: bool,
-) -> T {
+) -> impl Future<Output = T> + Send + 'static {
     if is_local {
-        return call.await;
+        return call.left_future();
     }
-    // The task is not aborted while this function waits, so it panicked; the panic continues here.
-    let ended = AbortOnDropHandle::new(tokio::spawn(call)).await;
-    ended.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
+    // The task is not aborted while the caller waits, so it panicked; the panic continues there.
+    let task = AbortOnDropHandle::new(tokio::spawn(call));
+    task.unwrap_or_else(|error| std::panic::resume_unwind(error.into_panic()))
+        .right_future()
 }
 
 fn ingesters_of(cluster: &Cluster) -> BTreeSet<u32> {

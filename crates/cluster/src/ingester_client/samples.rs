@@ -18,15 +18,19 @@ use super::{IngesterClient, IngesterError, session::Answer};
 use crate::{Division, Pin, ReadBatch, ReadBatches, ReadMode, SummaryRequest, partial};
 
 const OTHER_CALL: &str = "the answer is that of another call";
+const UNKNOWN_SELECTION: &str = "the answer names an unknown selection";
 
-/// The coverage of an ingester, and a pin if it has sent summaries.
+/// The coverage of an ingester, and a pin if it has sent summaries or picked groups.
 type Summarized = (Arc<Coverage>, Option<Arc<dyn Pin>>);
 
 /// A pin of an ingester in another process, which exists as long as the call that has created it.
 struct RemotePin {
     client: IngesterClient,
-    id: u64,
-    _call: Mutex<Answer>,
+    /// Set if the ingester has sent summaries.
+    id: Option<u64>,
+    n_selections: usize,
+    /// Absent while the picked groups arrive.
+    call: Mutex<Option<Answer>>,
 }
 
 impl IngesterClient {
@@ -68,12 +72,15 @@ impl IngesterClient {
             let Payload::Summarize(message) = part else {
                 return Err(invalid(OTHER_CALL).into());
             };
-            if let Some(id) = message.pin {
-                call.keep_pin().await?;
+            if message.picked_follow || message.pin.is_some() {
+                if !message.picked_follow {
+                    call.keep_pin().await?;
+                }
                 let pin = RemotePin {
                     client: self,
-                    id,
-                    _call: Mutex::new(call),
+                    id: message.pin,
+                    n_selections: request.selections.len(),
+                    call: Mutex::new(Some(call)),
                 };
                 return Ok((coverage, Some(Arc::new(pin))));
             }
@@ -86,11 +93,12 @@ impl IngesterClient {
                 archived: message.archived.map(TryInto::try_into).transpose()?,
                 slices: joiner.packed(&message.slices).map_err(invalid)?,
                 summaries: summaries.collect::<Result<_, _>>().map_err(invalid)?,
+                picks: message.picks.map(Into::into),
                 damage: message.damage.into_iter().map(Into::into).collect(),
                 ..ReadBatch::default()
             };
             if batch.selection >= request.selections.len() {
-                return Err(invalid("the answer names an unknown selection").into());
+                return Err(invalid(UNKNOWN_SELECTION).into());
             }
             if !take(batch) {
                 break;
@@ -163,10 +171,10 @@ impl Pin for RemotePin {
             ReadMode::Raw | ReadMode::Thinned => (None, Division::default()),
         };
         let request = v1::ReadRequest {
-            pin: self.id,
+            pin: self.id.unwrap_or_default(),
             selection: selection as u32,
             groups: groups.iter().map(|key| key.0).collect(),
-            query: query.map(|query| partial::query_message(&query.text, &query.plan)),
+            query: query.map(|query| query.message()),
             accepts_thinned,
             bundle_sizes: division.bundle_sizes,
             is_nested: division.is_nested,
@@ -183,19 +191,52 @@ impl Pin for RemotePin {
             let Payload::Read(message) = part? else {
                 return Err(invalid(OTHER_CALL));
             };
-            let partial = message.partial.map(partial::from_message);
-            Ok(ReadBatch {
-                slices: joiner.packed(&message.slices).map_err(invalid)?,
-                partial: partial.transpose().map_err(invalid)?,
-                empty: message.empty_groups.into_iter().map(GroupKey).collect(),
-                n_series: message.n_series,
-                n_samples: message.n_samples,
-                n_omitted: message.n_omitted,
-                ..ReadBatch::default()
-            })
+            read_batch(selection, message, &mut joiner)
         };
         call.try_flatten_stream().map(batch).boxed()
     }
+
+    fn read_picked(self: Arc<Self>) -> ReadBatches {
+        let call = self.call.lock().take();
+        let state = (self, call, SliceJoiner::default());
+        let next = |(pin, call, mut joiner): (Arc<Self>, Option<Answer>, SliceJoiner)| async move {
+            let mut call = call.ok_or_else(|| invalid("the picked groups were read before"))?;
+            let message = match call.next().await? {
+                Some(Payload::Summarize(message)) => message,
+                Some(_) => return Err(invalid(OTHER_CALL)),
+                None => return Ok(None),
+            };
+            let Some(picked) = message.picked else {
+                call.keep_pin().await?;
+                *pin.call.lock() = Some(call);
+                return Ok(None);
+            };
+            let batch = read_batch(message.selection as usize, picked, &mut joiner)?;
+            if batch.selection >= pin.n_selections {
+                return Err(invalid(UNKNOWN_SELECTION));
+            }
+            Ok(Some((batch, (pin, Some(call), joiner))))
+        };
+        stream::try_unfold(state, next).boxed()
+    }
+}
+
+fn read_batch(
+    selection: usize,
+    message: v1::ReadResponse,
+    joiner: &mut SliceJoiner,
+) -> Result<ReadBatch, Status> {
+    let partial = message.partial.map(partial::from_message);
+    Ok(ReadBatch {
+        selection,
+        slices: joiner.packed(&message.slices).map_err(invalid)?,
+        partial: partial.transpose().map_err(invalid)?,
+        empty: message.empty_groups.into_iter().map(GroupKey).collect(),
+        n_series: message.n_series,
+        n_samples: message.n_samples,
+        n_omitted: message.n_omitted,
+        ..ReadBatch::default()
+    })
 }
 
 fn invalid(error: impl ToString) -> Status {

@@ -28,7 +28,7 @@ pub(crate) fn write(fields: &mut Fields<'_>, explanation: &Explanation, text: &s
             Some(why) => fields.string("error", why),
         };
         fields
-            .integer("shards", work.shards.len() as i64)
+            .integer("shards", work.n_shards() as i64)
             .integer("series", work.n_series as i64)
             .integer("samples", work.n_samples as i64)
             .integer("summarizedSamples", work.n_omitted as i64)

@@ -39,12 +39,10 @@ impl Distribution<'_> {
         };
         let is_thinned =
             self.shortcuts.thinned_samples && self.request.strategy != Strategy::AllReplicas;
-        let reports = self.reports(
-            |selection| Some(options(selection)),
-            Default::default(),
-            is_thinned,
-            Vec::new(),
-        );
+        let reports = self.reports(SummaryRequest {
+            accepts_thinned: is_thinned,
+            ..self.summary_request(|selection| Some(options(selection)))
+        });
         let surveys =
             (packs.shares.iter()).map(|(node, share)| self.survey_share(&reports, *node, share));
         let (mut report, mut answers) = (ArchiveReport::default(), Answers::default());
@@ -134,6 +132,7 @@ impl Distribution<'_> {
             changes: None,
             kept_since: Timestamp::MAX,
             needed_writers: Vec::new(),
+            picked: Default::default(),
         };
         let report =
             report.ok_or_else(|| failed(IngesterError::Failed("it has no archive".to_owned())))?;

@@ -1,7 +1,7 @@
 //! Decides which ingester reads each group of a selection, and whether it aggregates the group.
 use std::{collections::BTreeMap, sync::Arc};
 
-use cluster::Division;
+use cluster::{Division, Picks};
 use foldhash::HashMap;
 use merge::Sharing;
 use model::{
@@ -29,6 +29,8 @@ type Nodes = SmallVec<[NodeId; 4]>;
 pub(super) struct Survey {
     selection: usize,
     groups: HashMap<GroupKey, Group>,
+    /// What ingesters have reported in place of other groups, of this selection or of its join.
+    picks: Vec<(NodeId, Picks)>,
     /// The content of the last summary. Those of a single ingester are all the same.
     last_content: Option<Arc<GroupContent>>,
     instances: Sharing,
@@ -158,6 +160,22 @@ impl Survey {
         self.group(slice.group).handling = Handling::SmallSelection;
     }
 
+    pub(super) fn add_picks(&mut self, node: NodeId, picks: Picks) {
+        self.picks.push((node, picks));
+    }
+
+    pub(super) fn take_picks(&mut self) -> Vec<(NodeId, Picks)> {
+        std::mem::take(&mut self.picks)
+    }
+
+    pub(super) fn has_group(&self, key: GroupKey) -> bool {
+        self.groups.contains_key(&key)
+    }
+
+    pub(super) fn has_instance(&self, instance: InstanceHash) -> bool {
+        self.instances.has(instance.0)
+    }
+
     fn group(&mut self, key: GroupKey) -> &mut Group {
         self.groups.entry(key).or_insert(Group {
             key,
@@ -260,8 +278,8 @@ impl Group {
     }
 }
 
-/// Returns true if comparing the selected samples of all `groups` is cheaper than sending those whose running digests differ.
-pub(super) fn needs_exact_digests(groups: &[Group]) -> bool {
+/// Returns true if comparing the selected samples of all `groups` and of `n_picked` more series is cheaper than sending those whose running digests differ.
+pub(super) fn needs_exact_digests(groups: &[Group], n_picked: u64) -> bool {
     let is_undecided = |group: &&Group| {
         let mut contents = group.replicas.iter().map(|(_, content)| &**content);
         group.handling == Handling::ReplicasDiffer
@@ -270,17 +288,17 @@ pub(super) fn needs_exact_digests(groups: &[Group]) -> bool {
     let n_series = |group: &Group| group.n_series;
     let n_undecided: u64 = groups.iter().filter(is_undecided).map(n_series).sum();
     let pushed = groups.iter().filter(|group| group.key.is_pushed());
-    n_undecided * SEND_COST > pushed.map(n_series).sum::<u64>() + CALL_COST
+    n_undecided * SEND_COST > pushed.map(n_series).sum::<u64>() + n_picked + CALL_COST
 }
 
-/// Returns true if comparing the label sets of all `groups` is cheaper than sending those that share an instance.
-pub(super) fn needs_label_sets(groups: &[Group], range: TimeRange) -> bool {
+/// Returns true if comparing the label sets of all `groups` and of `n_picked` more series is cheaper than sending those that share an instance.
+pub(super) fn needs_label_sets(groups: &[Group], n_picked: u64, range: TimeRange) -> bool {
     let is_long = range.end() - range.start() > MAX_BUNDLED_RANGE;
     let sharing = groups.iter().filter(|group| {
         group.handling == Handling::SharedInstance || (is_long && group.is_bundled())
     });
     sharing.map(|group| group.n_series).sum::<u64>() * SEND_COST
-        > groups.iter().map(|group| group.n_series).sum::<u64>() + CALL_COST
+        > groups.iter().map(|group| group.n_series).sum::<u64>() + n_picked + CALL_COST
 }
 
 /// A bundle, or a group that stands alone.

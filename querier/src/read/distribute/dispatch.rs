@@ -56,10 +56,10 @@ pub(super) fn dispatch<'a, R: Replicas>(
 ) -> BoxFuture<'a, Result<Vec<R::Output>, ReadError>> {
     Box::pin(async move {
         let jobs = assign(groups, |node| replicas.is_slow(node));
-        let progress = &Progress::new(&jobs);
+        let progress = &Progress::new(jobs.iter().map(|job| job.node));
         let runs = jobs.iter().map(|job| async move {
             let outputs = run(replicas, job, excluded, progress).await;
-            progress.finish(job);
+            progress.finish(job.node);
             outputs
         });
         Ok(try_join_all(runs).await?.into_iter().flatten().collect())
@@ -134,17 +134,18 @@ async fn replace<R: Replicas>(
 }
 
 /// Shows which ingesters are slower than the others.
-struct Progress {
+pub(super) struct Progress {
     begun: Instant,
     /// The number of unfinished jobs of each ingester.
     n_running: watch::Sender<BTreeMap<NodeId, usize>>,
 }
 
 impl Progress {
-    fn new(jobs: &[Job]) -> Self {
+    /// Begins a job on each of `nodes`.
+    pub(super) fn new(nodes: impl Iterator<Item = NodeId>) -> Self {
         let mut n_running = BTreeMap::new();
-        for job in jobs {
-            *n_running.entry(job.node).or_default() += 1;
+        for node in nodes {
+            *n_running.entry(node).or_default() += 1;
         }
         Self {
             begun: Instant::now(),
@@ -152,14 +153,14 @@ impl Progress {
         }
     }
 
-    fn finish(&self, job: &Job) {
+    pub(super) fn finish(&self, node: NodeId) {
         self.n_running.send_modify(|n_running| {
-            n_running.entry(job.node).and_modify(|n| *n -= 1);
+            n_running.entry(node).and_modify(|n| *n -= 1);
         });
     }
 
     /// Waits for twice the time that most ingesters take, and for `delay`.
-    async fn overdue(&self, delay: Duration) {
+    pub(super) async fn overdue(&self, delay: Duration) {
         let few_remain = |n_running: &BTreeMap<NodeId, usize>| {
             n_running.values().filter(|n| **n > 0).count() <= (n_running.len() / 2).max(1)
         };

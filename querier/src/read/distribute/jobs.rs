@@ -5,13 +5,13 @@ use std::{
     time::Duration,
 };
 
-use cluster::{Aggregation, IngesterError, Pin, ReadBatch, ReadMode};
+use cluster::{Aggregation, IngesterError, Pin, ReadBatch, ReadBatches, ReadMode, SentQuery};
 use futures::TryStreamExt as _;
 use merge::Slices;
-use model::{GroupKey, NodeId};
+use model::{GroupKey, NodeId, TimeRange};
 use promql::partial::{Partial, PartialSeries};
 use tokio::time::Instant;
-use tracing::{Instrument as _, field::Empty};
+use tracing::{Instrument as _, Span, field::Empty};
 
 use super::{Distribution, Pinned, assign::Job, dispatch::Replicas};
 use crate::read::{
@@ -39,13 +39,40 @@ pub(super) struct PinnedReplicas<'a> {
 /// The response to a job, which counts towards the limits of the query until it is dropped.
 pub(super) struct Output {
     fetch: Arc<Fetch>,
-    selection: usize,
     batches: Vec<ReadBatch>,
     n_samples: i64,
     n_bytes: i64,
 }
 
 impl Output {
+    /// Receives the `answer` of the ingester `id`, and records its size in the current span.
+    pub(super) async fn receive(
+        fetch: Arc<Fetch>,
+        id: String,
+        answer: ReadBatches,
+    ) -> Result<Self, ReadError> {
+        let mut output = Self {
+            fetch,
+            batches: Vec::new(),
+            n_samples: 0,
+            n_bytes: 0,
+        };
+        let mut answer = answer.map_err(|status| match IngesterError::of_read(status) {
+            IngesterError::Rejected(why) => IngesterError::Rejected(format!("{id}: {why}")),
+            failed => failed,
+        });
+        while let Some(batch) = answer.try_next().await? {
+            output.add(batch)?;
+        }
+        (Span::current().record("series", output.sum(|batch| batch.n_series)))
+            .record("samples", output.sum(|batch| batch.n_samples));
+        Ok(output)
+    }
+
+    fn sum(&self, count: fn(&ReadBatch) -> u64) -> u64 {
+        self.batches.iter().map(count).sum()
+    }
+
     /// Adds a batch. Fails if the query is over a limit.
     fn add(&mut self, batch: ReadBatch) -> Result<(), ReadError> {
         let n_samples = batch.slices.iter().map(merge::n_samples).sum::<usize>() as i64;
@@ -63,21 +90,21 @@ impl Output {
         self.fetch
             .n_fetched
             .fetch_add(self.n_samples.unsigned_abs(), Ordering::Relaxed);
-        let side = sides.entry(self.selection).or_default();
-        for slice in self.batches.drain(..).flat_map(|batch| batch.slices) {
-            side.add(slice);
+        for batch in self.batches.drain(..) {
+            for slice in batch.slices {
+                sides.entry(batch.selection).or_default().add(slice);
+            }
         }
     }
 
     /// Makes the response part of the result: adds its slices to their selection, and returns its states.
     pub(super) fn commit(mut self) -> Vec<(usize, Partial)> {
-        let selection = self.selection;
         let (fetch, batches) = (Arc::clone(&self.fetch), std::mem::take(&mut self.batches));
         drop(self);
         let commit = |batch: ReadBatch| {
             fetch.count(0, state_bytes(&batch));
             for slice in batch.slices {
-                fetch.add(selection, slice);
+                fetch.add(batch.selection, slice);
             }
             batch.partial
         };
@@ -101,17 +128,33 @@ fn state_bytes(batch: &ReadBatch) -> i64 {
 
 impl PinnedReplicas<'_> {
     fn pinned(&self, node: NodeId) -> Option<(Arc<dyn Pin>, bool)> {
-        let (_, pinned) = self
-            .answers
-            .answers
-            .iter()
-            .find(|(other, _)| *other == node)?;
+        let pinned = self.answers.of(node)?;
         Some((pinned.pin.clone()?, pinned.client.is_local()))
     }
 
     /// Returns true if other replicas may have groups of `job` that they have not described.
     fn has_hidden_copies(&self, job: &Job) -> bool {
         !job.is_replaceable && self.answers.needed_writers().any(|node| node == job.node)
+    }
+
+    /// Returns how long a busy ingester takes for `n_series` in `range`.
+    pub(super) fn expected_time(n_series: u64, range: TimeRange) -> Duration {
+        let n_hours = (range.end() - range.start()).as_millis().unsigned_abs() / 3_600_000;
+        let work = n_series.saturating_mul(n_hours + 1);
+        Duration::from_micros(work.saturating_mul(MICROS_PER_SERIES_HOUR)).min(GRACE)
+    }
+
+    /// Records that `node` has read the groups `keys`.
+    pub(super) fn record_work(&self, node: NodeId, keys: &[GroupKey], output: &Output) {
+        self.distribution.fetch.record(node, |work| {
+            work.add(
+                keys,
+                output.sum(|batch| batch.n_series),
+                output.sum(|batch| batch.n_samples),
+                output.sum(|batch| batch.n_omitted),
+            );
+            work.time = self.begun.elapsed();
+        });
     }
 }
 
@@ -121,11 +164,10 @@ impl Replicas for PinnedReplicas<'_> {
     async fn read(&self, job: &Job) -> Result<(Output, BTreeSet<GroupKey>), ReadError> {
         let unpinned = || IngesterError::Failed("its summaries have no pin".to_owned());
         let (pin, is_local) = self.pinned(job.node).ok_or_else(unpinned)?;
-        let (selection, fetch) = (job.selection(), self.distribution.fetch);
-        let keys = job.keys();
+        let (selection, keys) = (job.selection(), job.keys());
         let mode = match self.aggregation {
             Some(aggregation) if job.is_aggregated => ReadMode::Aggregated {
-                query: aggregation.clone(),
+                query: SentQuery::Planned(aggregation.clone()),
                 division: job.division(),
             },
             _ if job.is_only_copy && self.distribution.shortcuts.thinned_samples => {
@@ -133,38 +175,16 @@ impl Replicas for PinnedReplicas<'_> {
             }
             _ => ReadMode::Raw,
         };
+
         let id = id_of(self.needed.cluster, job.node);
         let span = tracing::info_span!("read", ingester = %id, selection, aggregated = job.is_aggregated, groups = keys.len(), series = Empty, samples = Empty);
-        let mut output = Output {
-            fetch: Arc::clone(fetch),
-            selection,
-            batches: Vec::new(),
-            n_samples: 0,
-            n_bytes: 0,
-        };
-        let mut answer = pin
-            .read(selection, keys.clone(), mode)
-            .map_err(move |status| match IngesterError::of_read(status) {
-                IngesterError::Rejected(why) => IngesterError::Rejected(format!("{id}: {why}")),
-                failed => failed,
-            });
-        let call = async move {
-            while let Some(batch) = answer.try_next().await? {
-                output.add(batch)?;
-            }
-            Ok::<_, ReadError>(output)
-        };
-        let output = run_call(call.instrument(span.clone()), is_local).await?;
-        let batches = output.batches.iter();
-        let n_series: u64 = batches.clone().map(|batch| batch.n_series).sum();
-        let n_samples: u64 = batches.clone().map(|batch| batch.n_samples).sum();
-        let n_omitted: u64 = batches.clone().map(|batch| batch.n_omitted).sum();
-        span.record("series", n_series).record("samples", n_samples);
-        fetch.record(job.node, |work| {
-            work.add(&keys, n_series, n_samples, n_omitted);
-            work.time = self.begun.elapsed();
-        });
-        let empty = batches.flat_map(|batch| &batch.empty).copied().collect();
+        let answer = pin.read(selection, keys.clone(), mode);
+        let call = Output::receive(Arc::clone(self.distribution.fetch), id, answer);
+        let output = run_call(call.instrument(span), is_local).await?;
+
+        self.record_work(job.node, &keys, &output);
+        let empty = output.batches.iter().flat_map(|batch| &batch.empty);
+        let empty = empty.copied().collect();
         Ok((output, empty))
     }
 
@@ -180,10 +200,8 @@ impl Replicas for PinnedReplicas<'_> {
         let has_copies = job.is_replaceable || self.has_hidden_copies(job);
         let for_copies = self.distribution.scope.hedge.filter(|_| has_copies);
         let range = self.distribution.request.selections[job.selection()].range;
-        let n_hours = (range.end() - range.start()).as_millis().unsigned_abs() / 3_600_000;
-        let work = job.n_series().saturating_mul(n_hours + 1);
-        let expected = Duration::from_micros(work.saturating_mul(MICROS_PER_SERIES_HOUR));
-        (for_copies.or(self.hedge)).map_or(GRACE, |delay| delay + expected.min(GRACE))
+        let expected = Self::expected_time(job.n_series(), range);
+        (for_copies.or(self.hedge)).map_or(GRACE, |delay| delay + expected)
     }
 
     fn record_slow(&self, job: &Job) {

@@ -34,9 +34,10 @@ pub(super) struct Moves {
 
 impl Moves {
     /// Returns the moves in `range` of those `groups` whose replicas differ. `None` if there are none, or if sending these groups is
-    /// cheaper than reading all of them once more.
+    /// cheaper than reading all of them and `n_picked` more series once more.
     pub(super) fn of(
         groups: &[Group],
+        n_picked: u64,
         range: TimeRange,
         coverages: &[(NodeId, Arc<Coverage>)],
     ) -> Option<Self> {
@@ -47,7 +48,8 @@ impl Moves {
         let n_series: u64 = groups.iter().map(|group| group.n_series).sum();
         // Reading a series takes about as long again for each hour.
         let n_hours = (range.end() - range.start()).as_millis().unsigned_abs() / 3_600_000;
-        if (n_differing * SEND_COST).saturating_mul(n_hours + 1) <= n_series + CALL_COST {
+        if (n_differing * SEND_COST).saturating_mul(n_hours + 1) <= n_series + n_picked + CALL_COST
+        {
             return None;
         }
 

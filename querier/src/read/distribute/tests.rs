@@ -153,22 +153,29 @@ fn assert_same(found: &QueryValue, expected: &QueryValue, case: &str) {
     }
 }
 
-/// Evaluates a trial with pushdown, or else with one copy. Also returns whether states of a cut that `counts` were merged. Returns `None` if an ingester
+type Counts = fn(&Plan, &Data, usize) -> bool;
+
+/// Iterates over the cuts of which several states are merged.
+fn merged_cuts(data: &Data) -> impl Iterator<Item = usize> {
+    let merged = data.partials.iter().filter(|(_, states)| states.len() > 1);
+    merged.map(|(cut, _)| *cut)
+}
+
+/// Evaluates a trial with pushdown, or else with one copy. Also returns whether the case `counts`, by the plan, the data and the number of picked groups. Returns `None` if an ingester
 /// fails and cannot be replaced.
 async fn divided(
     trial: &Trial<'_>,
-    counts: fn(&Plan, usize) -> bool,
+    counts: Counts,
 ) -> Option<(Result<Evaluation, EvalError>, bool)> {
     for may_aggregate in [true, false] {
-        let data = match trial.data(may_aggregate).await {
+        let (data, n_picked) = match trial.data(may_aggregate).await {
             Err(ReadError::Ingester(IngesterError::Rejected(_))) => continue,
             data => data.ok()?,
         };
-        let is_merged = (data.partials.iter())
-            .any(|(cut, states)| states.len() > 1 && counts(trial.plan, *cut));
+        let is_counted = counts(trial.plan, &data, n_picked);
         match result(trial.plan, data) {
             Err(EvalError::Indivisible(_)) => {}
-            result => return Some((result, is_merged)),
+            result => return Some((result, is_counted)),
         }
     }
     panic!("{} has no result with one copy", trial.text);
@@ -176,7 +183,7 @@ async fn divided(
 
 #[tokio::test(start_paused = true)]
 async fn a_divided_query_has_the_result_of_merging_all_replicas() {
-    let n_merged = check_divided("Q", |_, _| true).await;
+    let n_merged = check_divided("Q", false, |_, data, _| merged_cuts(data).count() > 0).await;
     assert!(
         n_merged > 4 * n_seeds(),
         "only {n_merged} queries were pushed down"
@@ -184,22 +191,30 @@ async fn a_divided_query_has_the_result_of_merging_all_replicas() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn a_query_with_picks_has_the_result_of_merging_all_replicas() {
+    let n_picking = check_divided("Q", true, |_, _, n_picked| n_picked > 0).await;
+    assert!(
+        n_picking > 4 * n_seeds(),
+        "only {n_picking} queries had picks"
+    );
+}
+
+#[tokio::test(start_paused = true)]
 async fn a_nested_aggregation_has_the_result_of_merging_all_replicas() {
-    let is_nested = |plan: &Plan, cut| {
+    let is_nested = |plan: &Plan, data: &Data, _| {
         let mut nested = (0..plan.selections.len()).filter_map(|index| plan.nested_cut_of(index));
-        nested.any(|(index, _)| index == cut)
+        nested.any(|(index, _)| merged_cuts(data).any(|cut| cut == index))
     };
-    let n_merged = check_divided("N", is_nested).await;
+    let n_merged = check_divided("N", false, is_nested).await;
     assert!(
         n_merged > n_seeds(),
         "only {n_merged} outer aggregations were pushed down"
     );
 }
 
-/// Checks random queries that the grammar derives from `symbol`. Returns the number of queries that merged several states of one cut,
-/// among the cuts that `counts` accepts.
-async fn check_divided(symbol: &str, counts: fn(&Plan, usize) -> bool) -> u64 {
-    let mut n_merged = 0;
+/// Checks random queries that the grammar derives from `symbol`. Returns the number of queries that `counts` accepts.
+async fn check_divided(symbol: &str, has_picks: bool, counts: Counts) -> u64 {
+    let mut n_counted = 0;
     for seed in 0..n_seeds() {
         let dice = &mut Dice(seed);
         let mut history = History::new(dice);
@@ -231,17 +246,18 @@ async fn check_divided(symbol: &str, counts: fn(&Plan, usize) -> bool) -> u64 {
                 behaviours,
                 n_dispensable: 0,
                 with_running_digests: dice.percent(70),
-                with_label_sets: dice.percent(50),
+                with_label_sets: dice.percent(50) && !has_picks,
+                picks: has_picks.then(|| dice.fork()),
                 max_samples: dice.pick(&[0, 1000, usize::MAX]),
                 text,
                 plan,
             };
             let case = format!("seed {seed}, {text}");
-            let Some((found, is_merged)) = divided(&trial, counts).await else {
+            let Some((found, is_counted)) = divided(&trial, counts).await else {
                 assert!(behaviours.iter().any(|b| matches!(b, Fails(_))), "{case}");
                 continue;
             };
-            n_merged += u64::from(is_merged);
+            n_counted += u64::from(is_counted);
             let expected = reference(plan, &history.databases);
             let details = |Evaluation {
                                annotations,
@@ -262,7 +278,7 @@ async fn check_divided(symbol: &str, counts: fn(&Plan, usize) -> bool) -> u64 {
             }
         }
     }
-    n_merged
+    n_counted
 }
 
 #[test]
@@ -397,10 +413,11 @@ async fn sum(
             n_dispensable,
             with_running_digests: true,
             with_label_sets: false,
+            picks: None,
             text,
             plan,
         },
-        |_, _| true,
+        |_, _, _| true,
     )
     .await?;
     Some((numbers(&result.unwrap().value)[0].1, begun.elapsed()))

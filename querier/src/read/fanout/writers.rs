@@ -12,12 +12,19 @@ impl Ingesters {
         known.retain(|node, _| cluster.member(*node).is_some());
         let is_writer = |member: &&v1::Member| {
             let node = NodeId(member.node);
-            known.get(&node).is_some_and(|since| *since <= start)
-                && self.standing(member) == Standing::Healthy
-                && !self.is_unreachable(node)
+            known.get(&node).is_some_and(|since| *since <= start) && self.is_prompt(member)
         };
         let writers = cluster.members_of(v1::Role::Ingester).filter(is_writer);
         writers.map(|member| NodeId(member.node)).collect()
+    }
+
+    /// Returns true if all ingesters will probably answer in time.
+    pub(in crate::read) fn are_all_prompt(&self, cluster: &Cluster) -> bool {
+        (cluster.members_of(v1::Role::Ingester)).all(|member| self.is_prompt(member))
+    }
+
+    fn is_prompt(&self, member: &v1::Member) -> bool {
+        self.standing(member) == Standing::Healthy && !self.is_unreachable(NodeId(member.node))
     }
 
     /// Remembers the [`cluster::ReadBatch::kept_since`] of an answer.

@@ -38,6 +38,7 @@ fn n_allocations(db: &Tsdb, n_targets: u64) -> u64 {
         n_dispensable: 0,
         with_running_digests: true,
         with_label_sets: false,
+        picks: None,
         max_samples: usize::MAX,
         text,
         plan,
@@ -46,7 +47,7 @@ fn n_allocations(db: &Tsdb, n_targets: u64) -> u64 {
     let mut runtime = tokio::runtime::Builder::new_current_thread();
     let runtime = runtime.enable_time().start_paused(true).build().unwrap();
     let counted = allocation_counter::measure(|| {
-        let data = runtime.block_on(trial.data(true)).unwrap();
+        let (data, _) = runtime.block_on(trial.data(true)).unwrap();
         let value = result(plan, data).unwrap().value;
         assert_eq!(numbers(&value)[0].1, n_targets as f64);
     });

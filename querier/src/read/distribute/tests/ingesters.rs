@@ -1,12 +1,13 @@
 //! Ingesters in memory, which run jobs late or not at all.
 use std::{collections::BTreeSet, num::NonZeroUsize, time::Duration};
 
-use cluster::{IngesterError, partial};
+use cluster::{Division, IngesterError, Picks, partial};
 use merge::{GroupReader, Groups, Merged, SliceVisitor, Slices};
-use model::{GroupKey, GroupSlice, NodeId, SummaryOptions};
+use model::{GroupKey, GroupSlice, GroupSummary, NodeId, SummaryOptions};
 use promql::{Plan, partial::Partial};
 use tsdb::{Needs, PinnedSelection, Tsdb};
 
+use super::Dice;
 use crate::{
     read::Data,
     read::ReadError,
@@ -14,6 +15,7 @@ use crate::{
         assign::{Group, Job, Survey},
         batches,
         dispatch::{Replicas, dispatch},
+        picks::conflicts,
     },
 };
 
@@ -35,6 +37,8 @@ pub(super) struct Trial<'a> {
     pub(super) n_dispensable: usize,
     pub(super) with_running_digests: bool,
     pub(super) with_label_sets: bool,
+    /// If set, ingesters pick groups. It decides which of their guesses are wrong.
+    pub(super) picks: Option<Dice>,
     /// The limit from which the size of batches follows.
     pub(super) max_samples: usize,
     pub(super) text: &'a str,
@@ -47,76 +51,82 @@ struct Pins<'a> {
     pins: Vec<Vec<PinnedSelection>>,
 }
 
+/// What the ingesters have of one selection.
+struct Described {
+    options: SummaryOptions,
+    grouping_labels: Option<Vec<String>>,
+    /// By ingester.
+    summaries: Vec<Vec<GroupSummary>>,
+    sent: Vec<GroupSlice>,
+}
+
+type Output = (usize, Vec<GroupSlice>, Vec<(usize, Partial)>);
+
 impl Trial<'_> {
-    /// Gets the data of the query.
-    pub(super) async fn data(&self, may_aggregate: bool) -> Result<Data, ReadError> {
-        let (mut data, mut surveys) = (Data::default(), Vec::new());
-        let mut replicas = Pins {
+    /// Gets the data of the query, and the number of groups that were picked.
+    pub(super) async fn data(&self, may_aggregate: bool) -> Result<(Data, usize), ReadError> {
+        let pins = self.plan.selections.iter().map(|selection| {
+            let select = |db: &Tsdb| db.select(&selection.matchers, selection.range).unwrap();
+            Vec::from_iter(self.databases.iter().map(|db| select(db).pin().unwrap()))
+        });
+        let replicas = Pins {
             trial: self,
-            pins: Vec::new(),
+            pins: pins.collect(),
         };
-        let is_aggregated = |index| may_aggregate && !self.plan.cuts_of(index).is_empty();
-        for (index, selection) in self.plan.selections.iter().enumerate() {
-            let pin = |db: &Tsdb| {
-                db.select(&selection.matchers, selection.range)
-                    .unwrap()
-                    .pin()
-                    .unwrap()
+        let (mut data, mut n_picked) = (Data::default(), 0);
+        data.slices
+            .resize_with(replicas.pins.len(), Slices::default);
+
+        for index in 0..replicas.pins.len() {
+            let is_aggregated = may_aggregate && !self.plan.cuts_of(index).is_empty();
+            let sides = match is_aggregated {
+                true => self.plan.sides_of(index),
+                false => vec![index],
             };
-            let pins: Vec<_> = self.databases.iter().map(pin).collect();
-            let options = SummaryOptions {
-                with_instances: is_aggregated(index),
-                with_label_sets: self.with_label_sets && !self.plan.combines_series(index),
-                with_running_digests: self.with_running_digests,
-                without_content: self.databases.len() == 1,
-            };
-            let nested = self.plan.nested_cut_of(index).filter(|_| may_aggregate);
-            let names = nested.map(|(_, names)| names.to_vec());
-            let (mut survey, mut slices) = (
-                Survey::new(index, options, names.clone()),
-                Slices::default(),
-            );
-            for (node, pin) in pins.iter().enumerate() {
-                for key in pin.groups() {
-                    if self.behaviours[node] != Behaviour::SendsAtOnce {
-                        let mut summary = pin.summarize(key, options).unwrap();
-                        if let Some((summary, names)) = summary.as_mut().zip(names.as_ref()) {
-                            summary.groupings = pin.groupings(key, names).unwrap();
-                        }
-                        if let Some(summary) = summary {
-                            let sent = proto::v1::GroupSummary::from(summary);
-                            survey.add_summary(NodeId(node as u32), sent.try_into().unwrap());
-                        }
-                    } else if let Some(slice) = pin.read(key).unwrap() {
-                        survey.add_slice(&slice);
-                        slices.add(slice.into_owned());
-                    }
-                }
+            if sides[0] != index {
+                continue;
             }
-            replicas.pins.push(pins);
-            surveys.push(Some(survey));
-            data.slices.push(slices);
-        }
-        for index in 0..surveys.len() {
-            let sides = if may_aggregate {
-                self.plan.sides_of(index)
-            } else {
-                vec![index]
+            // As in a querier, each conflict keeps some groups from being picked again.
+            let mut contested = Vec::new();
+            let (surveys, picks) = loop {
+                let describe = |side: &usize| replicas.describe(*side, is_aggregated);
+                let mut described = Vec::from_iter(sides.iter().map(describe));
+                let picks = self.pick(&mut described, &contested);
+                let surveys = sides.iter().zip(&mut described);
+                let surveys = Vec::from_iter(surveys.map(|(side, one)| one.survey(*side)));
+                let new = conflicts(&picks, &surveys);
+                if new.is_empty() {
+                    for (side, one) in sides.iter().zip(described) {
+                        for slice in one.sent {
+                            data.slices[*side].add(slice);
+                        }
+                    }
+                    break (surveys, picks);
+                }
+                assert!(new.iter().all(|hash| !contested.contains(hash)));
+                contested.extend(new);
             };
-            let sides = sides.into_iter().filter_map(|side| surveys[side].take());
-            let mut groups = Survey::groups(sides.collect(), is_aggregated(index), |_| true);
-            if is_aggregated(index) {
-                for batch in batches::take(
-                    &mut groups,
-                    self.plan.selections[index].range,
-                    self.max_samples,
-                ) {
+
+            let mut groups = Survey::groups(surveys, is_aggregated, |_| true);
+            if is_aggregated {
+                let range = self.plan.selections[index].range;
+                for batch in batches::take(&mut groups, range, self.max_samples) {
                     for (cut, partial) in replicas.aggregate(index, batch).await? {
                         data.partials.entry(cut).or_default().push(partial);
                     }
                 }
             }
-            for (side, read, partials) in dispatch(&replicas, groups, &[]).await? {
+            let mut outputs = dispatch(&replicas, groups, &[]).await?;
+            for (node, picks) in picks.iter().filter(|(_, one)| !one.groups.is_empty()) {
+                let keys = Vec::from_iter(picks.groups.iter().map(|(key, _)| *key));
+                let division = is_aggregated.then(|| Division {
+                    bundle_sizes: vec![1; if sides.len() > 1 { keys.len() } else { 0 }],
+                    is_nested: false,
+                });
+                n_picked += keys.len();
+                outputs.push(replicas.run(*node, index, keys, division, true)?.0);
+            }
+            for (side, read, partials) in outputs {
                 for slice in read {
                     data.slices[side].add(slice);
                 }
@@ -125,11 +135,90 @@ impl Trial<'_> {
                 }
             }
         }
-        Ok(data)
+        Ok((data, n_picked))
+    }
+
+    /// Lets each ingester take its picks from the `sides` of a unit. Mostly, all expect the first one that has a group to read it.
+    fn pick(&self, sides: &mut [Described], contested: &[u64]) -> Vec<(NodeId, Picks)> {
+        let is_plain =
+            |side: &Described| !side.options.with_label_sets && side.grouping_labels.is_none();
+        let Some(dice) = self.picks.filter(|_| sides.iter().all(is_plain)) else {
+            return Vec::new();
+        };
+        let mut first_holders = std::collections::BTreeMap::new();
+        for (node, summaries) in sides.iter().flat_map(|one| (0..).zip(&one.summaries)) {
+            for summary in summaries {
+                first_holders.entry(summary.group).or_insert(NodeId(node));
+            }
+        }
+
+        let picks_of = |node: usize| {
+            let own = NodeId(node as u32);
+            let reader = |summary: &GroupSummary| {
+                let hashes = summary.instances.iter().map(|hash| hash.0);
+                let mut hashes = hashes.chain([summary.group.0]);
+                match Dice(dice.0 ^ summary.group.0 ^ node as u64).below(20) {
+                    _ if hashes.any(|hash| contested.contains(&hash)) => None,
+                    0 => None,
+                    1 => Some(own),
+                    2 => Some(NodeId(99)),
+                    _ => Some(first_holders[&summary.group]),
+                }
+            };
+            let mut summaries =
+                Vec::from_iter(sides.iter_mut().map(|one| &mut one.summaries[node]));
+            let sent = proto::v1::Picks::from(Picks::take(&mut summaries, own, reader));
+            (own, sent.into())
+        };
+        (0..self.databases.len()).map(picks_of).collect()
+    }
+}
+
+impl Described {
+    fn survey(&mut self, index: usize) -> Survey {
+        let mut survey = Survey::new(index, self.options, self.grouping_labels.take());
+        for (node, summaries) in (0..).zip(std::mem::take(&mut self.summaries)) {
+            for summary in summaries {
+                let sent = proto::v1::GroupSummary::from(summary);
+                survey.add_summary(NodeId(node), sent.try_into().unwrap());
+            }
+        }
+        self.sent.iter().for_each(|slice| survey.add_slice(slice));
+        survey
     }
 }
 
 impl Pins<'_> {
+    fn describe(&self, index: usize, is_aggregated: bool) -> Described {
+        let trial = self.trial;
+        let nested = trial.plan.nested_cut_of(index).filter(|_| is_aggregated);
+        let mut described = Described {
+            options: SummaryOptions {
+                with_instances: is_aggregated,
+                with_label_sets: trial.with_label_sets && !trial.plan.combines_series(index),
+                with_running_digests: trial.with_running_digests,
+                without_content: trial.databases.len() == 1,
+            },
+            grouping_labels: nested.map(|(_, names)| names.to_vec()),
+            summaries: vec![Vec::new(); trial.databases.len()],
+            sent: Vec::new(),
+        };
+        for (node, pin) in self.pins[index].iter().enumerate() {
+            for key in pin.groups() {
+                if trial.behaviours[node] == Behaviour::SendsAtOnce {
+                    let slice = pin.read(key).unwrap();
+                    described.sent.extend(slice.map(|one| one.into_owned()));
+                } else if let Some(mut summary) = pin.summarize(key, described.options).unwrap() {
+                    if let Some(names) = &described.grouping_labels {
+                        summary.groupings = pin.groupings(key, names).unwrap();
+                    }
+                    described.summaries[node].push(summary);
+                }
+            }
+        }
+        described
+    }
+
     async fn aggregate(
         &self,
         index: usize,
@@ -149,21 +238,18 @@ impl Pins<'_> {
         batches::evaluate(plan, index, &sides, &|_| Ok(()))
             .map_err(|error| IngesterError::Rejected(error.to_string()).into())
     }
-}
 
-impl Replicas for Pins<'_> {
-    type Output = (usize, Vec<GroupSlice>, Vec<(usize, Partial)>);
-
-    async fn read(&self, job: &Job) -> Result<(Self::Output, BTreeSet<GroupKey>), ReadError> {
-        let (index, node) = (job.selection(), job.node.0 as usize);
-        let (pin, behaviour) = (&self.pins[index][node], self.trial.behaviours[node]);
-        if let Behaviour::Takes(millis) | Behaviour::Fails(millis) = behaviour {
-            tokio::time::sleep(Duration::from_millis(millis)).await;
-        }
-        if let Behaviour::Fails(_) = behaviour {
-            return Err(IngesterError::Failed("crashed".to_owned()).into());
-        }
-        let keys = job.keys();
+    /// Reads the groups `keys` of a selection on `node`. With a `division`, it aggregates them. Also returns those without a sample.
+    fn run(
+        &self,
+        node: NodeId,
+        index: usize,
+        keys: Vec<GroupKey>,
+        division: Option<Division>,
+        is_only_copy: bool,
+    ) -> Result<(Output, BTreeSet<GroupKey>), ReadError> {
+        let node = node.0 as usize;
+        let pin = &self.pins[index][node];
         let read = |key, is_thinned| match &self.trial.plan.selections[index].windows {
             // These groups are too small to be divided.
             windows if is_thinned => pin
@@ -173,17 +259,17 @@ impl Replicas for Pins<'_> {
                 .map(std::borrow::Cow::Owned),
             _ => pin.read(key).unwrap(),
         };
-        if !job.is_aggregated {
+        let Some(division) = division else {
             let slices: Vec<_> = keys
                 .iter()
-                .filter_map(|key| Some(read(*key, job.is_only_copy)?.into_owned()))
+                .filter_map(|key| Some(read(*key, is_only_copy)?.into_owned()))
                 .collect();
             let empty = keys
                 .into_iter()
                 .filter(|key| slices.iter().all(|slice| slice.group != *key))
                 .collect();
             return Ok(((index, slices, Vec::new()), empty));
-        }
+        };
         let plan = partial::plan(
             &partial::query_message(self.trial.text, self.trial.plan),
             NonZeroUsize::MIN,
@@ -199,8 +285,8 @@ impl Replicas for Pins<'_> {
         let groups = Groups {
             selection: index,
             keys: &keys,
-            bundle_sizes: &job.division().bundle_sizes,
-            is_nested: job.division().is_nested,
+            bundle_sizes: &division.bundle_sizes,
+            is_nested: division.is_nested,
             read_whole: &|side, key, windows| {
                 Ok(self.pins[side][node].read_only_copy(key, windows).unwrap())
             },
@@ -232,6 +318,28 @@ impl Replicas for Pins<'_> {
             (index, Vec::new(), partials),
             aggregated.empty.into_iter().collect(),
         ))
+    }
+}
+
+impl Replicas for Pins<'_> {
+    type Output = Output;
+
+    async fn read(&self, job: &Job) -> Result<(Self::Output, BTreeSet<GroupKey>), ReadError> {
+        let behaviour = self.trial.behaviours[job.node.0 as usize];
+        if let Behaviour::Takes(millis) | Behaviour::Fails(millis) = behaviour {
+            tokio::time::sleep(Duration::from_millis(millis)).await;
+        }
+        if let Behaviour::Fails(_) = behaviour {
+            return Err(IngesterError::Failed("crashed".to_owned()).into());
+        }
+        let division = job.is_aggregated.then(|| job.division());
+        self.run(
+            job.node,
+            job.selection(),
+            job.keys(),
+            division,
+            job.is_only_copy,
+        )
     }
 
     fn are_complete_without(&self, nodes: &[NodeId]) -> bool {
