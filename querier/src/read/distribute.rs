@@ -4,7 +4,7 @@
 //! Summarize on every ingester -> for each group, a replica that has the merge result -> Read: states or samples
 //!                                └─ assign ───────────────────────────────────────┘    └─ dispatch ─────────┘
 //!                             -> the groups that an ingester has picked -> their states or samples, in the same call
-//!                                └─ picks ─────────────────────────────────────────────────────────────────────────┘
+//!                                └─ picks ──────────────────────────────────────────────────────────────────────────┘
 //! ```
 //!
 //! `docs/internals/queries.md` explains why the result is that of merging all replicas.
@@ -15,27 +15,19 @@ mod dispatch;
 mod jobs;
 mod moves;
 mod picks;
+mod reports;
 #[cfg(test)]
 mod tests;
 
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
-    time::Duration,
 };
 
-use cluster::{
-    Aggregation, Cluster, IngesterClient, IngesterError, PickRequest, Pin, ReadBatch,
-    SummaryRequest,
-};
-use coverage::Coverage;
+use cluster::{Aggregation, Cluster, IngesterError, PickRequest, SummaryRequest};
 use futures::{StreamExt as _, TryStreamExt as _, future::try_join, stream};
 use merge::Slices;
-use model::{
-    Changes, Damage, DynSort as _, GroupContent, GroupSummary, Millis, NodeId, Outcome,
-    SummaryOptions, TimeRange, Timestamp,
-};
-use parking_lot::Mutex;
+use model::{Millis, NodeId, SummaryOptions, TimeRange};
 use proto::v1;
 use tokio::time::{Instant, timeout_at};
 
@@ -44,14 +36,15 @@ use self::{
     dispatch::dispatch,
     jobs::{Output, PinnedReplicas},
     moves::Moves,
-    picks::{Arriving, Picked},
+    picks::Picked,
+    reports::{Pinned, Reports},
 };
 use super::{
     Answers, Data, DataState, Gaps, Ingesters, Purpose, ReadError, Request, Response, Retry,
     Shortcuts,
     completeness::Needed,
     damage,
-    explain::{Explanation, Handling, id_of},
+    explain::{Explanation, Handling},
     fanout::Scope,
     fetch::Fetch,
 };
@@ -87,35 +80,6 @@ pub(super) struct Distribution<'a> {
     pub(super) max_memory: u64,
     /// See [`SummaryRequest::has_priority`].
     pub(super) has_priority: bool,
-}
-
-/// An ingester that has described its groups.
-struct Pinned {
-    client: IngesterClient,
-    pin: Option<Arc<dyn Pin>>,
-    /// The corrupt data that it has skipped.
-    damage: Vec<Damage>,
-    /// The version of its data. An answer from the archive has none.
-    changes: Option<Changes>,
-    /// See [`ReadBatch::kept_since`].
-    kept_since: Timestamp,
-    /// The ingesters to which it has left groups.
-    needed_writers: Vec<NodeId>,
-    /// What it sends of the groups that it has picked.
-    picked: Mutex<Option<Arriving>>,
-}
-
-/// What the ingesters report in response to `Summarize`.
-struct Reports {
-    request: Arc<SummaryRequest>,
-    /// Whether no other strategy is left for an ingester that declines.
-    is_last_strategy: bool,
-    cluster: Arc<Cluster>,
-    fetch: Arc<Fetch>,
-    /// One for each selection, until its groups are assigned.
-    surveys: Vec<Mutex<Option<Survey>>>,
-    /// The hedge delay. `None` once an ingester has reported a failed scrape, since a slow replica may have a successful one.
-    hedge: Mutex<Option<Duration>>,
 }
 
 impl Distribution<'_> {
@@ -376,25 +340,6 @@ impl Distribution<'_> {
         }
     }
 
-    /// Returns empty reports for the answers to `request`.
-    fn reports(&self, request: SummaryRequest) -> Arc<Reports> {
-        let is_last_strategy = self.request.strategy == Strategy::AllReplicas;
-        let survey =
-            |i: usize| {
-                Mutex::new(request.selections[i].1.map(|options| {
-                    Survey::new(i, options, request.grouping_labels.get(&i).cloned())
-                }))
-            };
-        Arc::new(Reports {
-            surveys: (0..request.selections.len()).map(survey).collect(),
-            request: Arc::new(request),
-            is_last_strategy,
-            cluster: Arc::clone(self.cluster),
-            fetch: Arc::clone(self.fetch),
-            hedge: Mutex::new(self.scope.hedge.filter(|_| !is_last_strategy)),
-        })
-    }
-
     /// Turns the failure of a job that no replica could repeat into the reason for another strategy.
     fn fall_back(&self, error: ReadError) -> ReadError {
         let is_aggregated = |selection| self.aggregation_of(selection).is_some();
@@ -448,133 +393,4 @@ impl Distribution<'_> {
             archived: None,
         }
     }
-}
-
-impl Answers<Pinned> {
-    fn of(&self, node: NodeId) -> Option<&Pinned> {
-        let answer = self.answers.iter().find(|(other, _)| *other == node);
-        answer.map(|(_, pinned)| pinned)
-    }
-
-    /// Returns true if `node` has described all its groups.
-    fn has(&self, node: NodeId) -> bool {
-        self.of(node).is_some()
-    }
-
-    /// Iterates over the ingesters to which others have left groups, with repetitions.
-    fn needed_writers(&self) -> impl Iterator<Item = NodeId> {
-        (self.answers.iter()).flat_map(|(_, pinned)| pinned.needed_writers.iter().copied())
-    }
-}
-
-impl Reports {
-    /// Takes the surveys of `selections`.
-    fn take(&self, selections: &[usize]) -> Vec<Survey> {
-        let surveys = selections.iter().map(|index| &self.surveys[*index]);
-        surveys.filter_map(|survey| survey.lock().take()).collect()
-    }
-
-    fn hedge(&self) -> Option<Duration> {
-        *self.hedge.lock()
-    }
-
-    async fn add_from(
-        self: Arc<Self>,
-        node: NodeId,
-        client: IngesterClient,
-    ) -> Result<(Arc<Coverage>, Pinned), ReadError> {
-        let (mut damage, mut changes, mut within_limits) = (Vec::new(), None, Ok(()));
-        let (mut kept_since, mut needed_writers, mut n_picked) = (None, Vec::new(), 0);
-        let take = |mut batch: ReadBatch| {
-            kept_since = kept_since.or(batch.kept_since);
-            needed_writers.append(&mut batch.needed_writers);
-            damage.append(&mut batch.damage);
-            n_picked += (batch.picks.as_ref()).map_or(0, |picks| picks.groups.len());
-            changes = changes.or(batch.changes);
-            self.add(node, batch);
-            within_limits = self.fetch.check_limits();
-            within_limits.is_ok()
-        };
-        let answer = client
-            .clone()
-            .summarize(Arc::clone(&self.request), take)
-            .await;
-        within_limits?;
-        let (coverage, pin) = answer.map_err(|error| match error {
-            IngesterError::Rejected(why) if !self.is_last_strategy => {
-                let why = format!("{}: {why}", id_of(&self.cluster, node));
-                ReadError::from(Retry::Fallback(Strategy::AllReplicas, why))
-            }
-            error => error.into(),
-        })?;
-        damage.dyn_sort_by(|a, b| (a.group, &a.text).cmp(&(b.group, &b.text)));
-        damage.dedup();
-        let picked = (pin.clone().filter(|_| n_picked > 0))
-            .map(|pin| self.receive_picked(node, pin, n_picked, client.is_local()));
-        Ok((
-            coverage,
-            Pinned {
-                client,
-                pin,
-                damage,
-                changes,
-                kept_since: kept_since.unwrap_or(Timestamp::MAX),
-                needed_writers,
-                picked: Mutex::new(picked),
-            },
-        ))
-    }
-
-    fn add(&self, node: NodeId, batch: ReadBatch) {
-        let mut survey = self.surveys[batch.selection].lock();
-        if let Some(survey) = &mut *survey {
-            self.fetch
-                .count(0, batch.summaries.iter().map(n_bytes).sum::<usize>() as i64);
-            if has_failed_scrape(&batch) {
-                *self.hedge.lock() = None;
-            }
-            survey.add_summaries(node, batch.summaries);
-            if let Some(picks) = batch.picks {
-                survey.add_picks(node, picks);
-            }
-            batch
-                .slices
-                .iter()
-                .for_each(|slice| survey.add_slice(slice));
-        } else if self.request.selections[batch.selection].1.is_some() {
-            // A call that was given up may still run. Its slices would count twice if their groups were aggregated meanwhile.
-            return;
-        }
-        for slice in batch.slices {
-            self.fetch.receive(node, batch.selection, slice);
-        }
-    }
-}
-
-fn has_failed_scrape(batch: &ReadBatch) -> bool {
-    let runs = batch
-        .summaries
-        .iter()
-        .flat_map(|summary| match &summary.content {
-            GroupContent::Rows(runs) => &runs[..],
-            GroupContent::Digest(_) | GroupContent::RunningDigest(_) => &[],
-        });
-    let rows = batch.slices.iter().flat_map(|slice| &slice.rows);
-    let stamps = runs.filter(|run| run.is_in_range).map(|run| run.stamp);
-    stamps
-        .chain(rows.map(|row| row.stamp))
-        .any(|stamp| stamp.outcome == Outcome::Failed)
-}
-
-/// Returns the approximate memory of a summary in a [`Survey`].
-fn n_bytes(summary: &GroupSummary) -> usize {
-    let rows = match &summary.content {
-        GroupContent::Rows(runs) => size_of_val(&runs[..]),
-        GroupContent::Digest(_) | GroupContent::RunningDigest(_) => 0,
-    };
-    rows + 3
-        * (size_of_val(summary)
-            + size_of_val(&summary.instances[..])
-            + size_of_val(&summary.label_sets[..])
-            + size_of_val(&summary.groupings[..]))
 }

@@ -2,27 +2,23 @@
 //!
 //! A picked group is the result of merging all replicas if every other report of it is an equal copy, and it shares no series if nobody else
 //! reports one of its instances.
-use std::{collections::BTreeMap, future::pending, pin::pin, sync::Arc};
+use std::{collections::BTreeMap, future::pending, pin::pin};
 
-use cluster::{IngesterError, PickRequest, Picks, Pin, SentQuery};
+use cluster::{IngesterError, PickRequest, Picks, SentQuery};
 use foldhash::{HashMap, HashMapExt as _};
 use futures::future::{BoxFuture, Either, select, try_join_all};
 use model::{GroupKey, Millis, NodeId, protocol::DIGEST_BUCKET};
-use tracing::{Instrument as _, field::Empty};
 
 use super::{
-    Distribution, MAX_LEFT_RANGE, Pinned, Reports,
+    Distribution, MAX_LEFT_RANGE,
     assign::Survey,
     dispatch::{Progress, Replicas as _},
     jobs::{Output, PinnedReplicas},
+    reports::Pinned,
 };
 use crate::{
     Strategy,
-    read::{
-        Answers, ReadError, Retry,
-        explain::id_of,
-        fanout::{GRACE, run_call},
-    },
+    read::{Answers, ReadError, Retry, fanout::GRACE},
 };
 
 /// From this time after the end of a range on, no summary of it changes with new rows. A row may have timestamps of the hour before.
@@ -121,22 +117,6 @@ impl Distribution<'_> {
             self.ingesters.record_contested(conflicts, self.scope.range);
         }
         Err(Retry::PicksConflict.into())
-    }
-}
-
-impl Reports {
-    /// Begins to receive the `n_groups` that `node` has picked. An answer that waited for other ingesters would block its connection.
-    pub(super) fn receive_picked(
-        &self,
-        node: NodeId,
-        pin: Arc<dyn Pin>,
-        n_groups: usize,
-        is_local: bool,
-    ) -> Arriving {
-        let id = id_of(&self.cluster, node);
-        let span = tracing::info_span!("read", ingester = %id, picked = true, groups = n_groups, series = Empty, samples = Empty);
-        let call = Output::receive(Arc::clone(&self.fetch), id, pin.read_picked());
-        Box::pin(run_call(call.instrument(span), is_local))
     }
 }
 
