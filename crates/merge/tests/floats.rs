@@ -193,6 +193,8 @@ impl World {
             };
             self.n_floats += usize::from(!found.is_empty());
             let expected = merge::merge(pinned.read(key).unwrap().map(|s| s.into_owned()), range);
+            // A querier asks other replicas for a group that has no series.
+            assert_eq!(found.is_empty(), expected.is_empty(), "{key} in {range:?}");
             let instant = windows.map(|windows| windows.first_end);
             assert_eq!(
                 samples(found, instant),

@@ -54,8 +54,6 @@ pub struct FloatReader<'p> {
     max_series: u64,
     /// The time of an instant selector that needs nothing before the last row.
     latest: Option<Timestamp>,
-    /// The range up to the end of the last window. What follows matters only for series that another group may continue.
-    needed: TimeRange,
     label_names: Option<&'p [&'p str]>,
     reducer: Reducer,
     series: SeriesBuffers,
@@ -106,14 +104,8 @@ impl PinnedSelection {
             _ => MAX_SERIES_HOURS,
         };
         let n_hours = 1 + length.unsigned_abs() / 3_600_000;
-        let last_end = needs.windows.map_or(Timestamp::MAX, |windows| {
-            let n_later = i64::from(windows.n_steps.saturating_sub(1));
-            windows.first_end + Millis::new(windows.step.as_millis().saturating_mul(n_later))
-        });
-        let (start, end) = (self.range.start(), self.range.end());
         FloatReader {
             pinned: self,
-            needed: TimeRange::between(start, last_end.clamp(start, end)),
             max_series: MAX_SERIES.min(max_series_hours / n_hours),
             latest: self.view.latest(needs.windows, self.range),
             // Deletions are found by whole label sets.
@@ -138,12 +130,12 @@ impl<'p> FloatReader<'p> {
         mut visit: impl FnMut(Option<&[Series]>) -> Result<(), E>,
     ) -> Result<(), E> {
         keys.chunks(GROUPS_AT_ONCE).try_for_each(|keys| {
-            self.pinned.prefetch_samples(keys, self.needed, self.latest);
+            self.pinned.prefetch_samples(keys, self.latest);
             keys.iter().try_for_each(|key| visit(self.read(*key)))
         })
     }
 
-    /// Returns those series of a group that have samples in the range, with their staleness markers. Those after the last window may be absent. Returns `None` if the group needs a
+    /// Returns those series of a group that have samples in the range, with their staleness markers. Returns `None` if the group needs a
     /// merge, or cannot be read. [`PinnedSelection::open`] then has the series or the error.
     pub fn read(&mut self, key: GroupKey) -> Option<&[Series]> {
         let PinnedSelection { db, view, .. } = self.pinned;
@@ -219,7 +211,7 @@ impl<'p> FloatReader<'p> {
 
     /// Copies the head of a pushed `group`.
     fn copy_pages(&mut self, current: Current<'_>, group: &PushedGroup, latest: Option<Timestamp>) {
-        let range = self.needed;
+        let range = self.pinned.range;
         for page in &group.pages {
             let id = page.dictionary.id;
             let Some(ordinals) = current.selection.get(&id) else {
@@ -265,10 +257,8 @@ impl<'p> FloatReader<'p> {
         let last = latest.and_then(|at| self.last_row(current, &rows, at));
         let header = last.map(|index| rows[index].header);
         self.head.skipped_until = header.map(|header| header.at.min(header.slot));
-        let rows = &rows[last.unwrap_or(0)..];
-        let is_needed = |row: &HeadRow| row.header.at <= self.needed.end();
-        let rows = &rows[..rows.iter().rposition(is_needed).map_or(0, |last| last + 1)];
-        let rows = rows.iter().filter(|row| range.contains(row.header.at));
+        let rows = rows[last.unwrap_or(0)..].iter();
+        let rows = rows.filter(|row| range.contains(row.header.at));
         for row in rows {
             let Some(dictionary) = group.dictionary(row.values.dictionary()) else {
                 continue;

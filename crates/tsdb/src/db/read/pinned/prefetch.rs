@@ -4,7 +4,7 @@
 //! a query would mostly wait for these. Here each link is followed for all groups in one short loop, whose loads overlap.
 use std::hint::black_box;
 
-use model::{GroupKey, TimeRange, Timestamp};
+use model::{GroupKey, Timestamp};
 use parking_lot::{Mutex, MutexGuard};
 use roaring::RoaringBitmap;
 use smallvec::SmallVec;
@@ -68,13 +68,8 @@ impl PinnedSelection {
             })
     }
 
-    /// Loads the labels of the groups `keys`, and their values in `range`. For an instant selector, only the `latest` ones are needed.
-    pub(super) fn prefetch_samples(
-        &self,
-        keys: &[GroupKey],
-        range: TimeRange,
-        latest: Option<Timestamp>,
-    ) {
+    /// Loads the labels of the groups `keys`, and their values in the range. For an instant selector, only the `latest` ones are needed.
+    pub(super) fn prefetch_samples(&self, keys: &[GroupKey], latest: Option<Timestamp>) {
         let groups = keys.iter().filter_map(|key| self.groups.get(key));
         let groups = SmallVec::<[_; GROUPS_AT_ONCE]>::from_iter(groups);
         let n_rows = |series: &GroupSelection| match latest {
@@ -88,7 +83,7 @@ impl PinnedSelection {
         heads.load(|group, series| group.current().prefetch_texts(first_ordinal(series)));
         heads.load(|group, series| {
             let (rows, first) = (group.rows.iter().rev(), first_ordinal(series) as usize);
-            let rows = rows.filter(|row| range.contains(row.header.at));
+            let rows = rows.filter(|row| self.range.contains(row.header.at));
             rows.take(n_rows(series))
                 .map(|row| row.values.prefetch(first))
                 .sum()
@@ -99,7 +94,7 @@ impl PinnedSelection {
         pushed.load_page(|page, series| page.dictionary.prefetch_pairs(first_ordinal(series)));
         pushed.load_page(|page, _| page.head.prefetch_runs());
         pushed.load_page(|page, series| page.dictionary.prefetch_texts(first_ordinal(series)));
-        pushed.load_page(|page, series| page.head.prefetch_values(range, n_rows(series)));
+        pushed.load_page(|page, series| page.head.prefetch_values(self.range, n_rows(series)));
     }
 
     /// Locks the heads of the scraped ones among `groups`.
