@@ -26,7 +26,7 @@ use proto::{
 };
 use rules::{Answer, Causes, Demand, Incomplete, MissingData, QueryError, Rule, Source};
 use runtime::{Components, RequestMemory};
-use tokio::sync::watch;
+use tokio::{sync::watch, time::Instant};
 use tonic::{Code, Request, Status};
 
 use self::comparison::{Comparison, PROBE_LIMIT};
@@ -41,8 +41,10 @@ pub(crate) struct Queriers {
     /// See [`crate::Settings::queriers`].
     others: Vec<String>,
     components: Components,
-    /// The address that has answered last. It is asked first, since finding out that a querier hangs takes seconds.
+    /// The address that has answered last, unless that was slow. It is asked first, since finding out that a querier hangs takes seconds.
     preferred: Mutex<String>,
+    /// Whether a querier has lacked a server of `remote_read`. Probes do not show that, so speed no longer decides which one is preferred.
+    may_lack_sources: AtomicBool,
     is_reachable: AtomicBool,
     comparison: Comparison,
     /// Whether other rulers get their data better than this one.
@@ -60,6 +62,7 @@ impl Queriers {
             others,
             components,
             preferred: Mutex::default(),
+            may_lack_sources: AtomicBool::new(false),
             is_reachable: AtomicBool::new(true),
             comparison: Comparison::default(),
             checkup: Checkup::new(v1::Work::Rules, "", PROBE_LIMIT),
@@ -102,19 +105,38 @@ impl Queriers {
             .collect()
     }
 
+    /// Returns one of `others` that may take the place of a querier whose answer was slow.
+    ///
+    /// Rules wait for slow ingesters, and probes do not. So only real queries show that a querier has bad paths to the ingesters.
+    fn alternative<'a>(&self, others: &'a [String]) -> Option<&'a String> {
+        if self.may_lack_sources.load(Ordering::Relaxed) {
+            return None;
+        }
+        let cluster = self.cluster.borrow();
+        others.iter().find(|other| {
+            let mut members = cluster.members_of(v1::Role::Querier);
+            members.any(|m| m.grpc == **other && m.state() == v1::MemberState::Active)
+                && self.comparison.standing(other).is_clean()
+        })
+    }
+
     /// Sends `request` to one querier after the other, until one has the data of all ingesters, or an error that the others would have, too.
     async fn ask(&self, request: v1::InstantRequest) -> Result<Answer, QueryError> {
         let (mut answered, mut unanswered) = (None, None);
         let (n_known, addresses) = (request.known.len() / 2, self.addresses());
         for (index, address) in addresses.iter().enumerate() {
+            let began = Instant::now();
             let outcome = self.watched_call(address, request.clone()).await;
             let causes = causes_of(&outcome);
             let is_final = !causes.contains(Causes::INGESTERS);
             if causes.contains(Causes::REMOTE_READ) {
                 // Another querier may reach that server. If it hangs, asking each of them now would delay the group by as many timeouts.
                 addresses[(index + 1) % addresses.len()].clone_into(&mut self.preferred.lock());
+                self.may_lack_sources.store(true, Ordering::Relaxed);
             } else if is_final && outcome.is_ok() {
-                address.clone_into(&mut self.preferred.lock());
+                let is_slow = began.elapsed() > SLOW_MARGIN;
+                let other = is_slow.then(|| self.alternative(&addresses[index + 1..]));
+                (other.flatten().unwrap_or(address)).clone_into(&mut self.preferred.lock());
             }
 
             let status = match outcome {
@@ -353,4 +375,61 @@ fn answer(response: v1::InstantResponse, n_known: usize) -> Result<Answer, Query
             },
         }),
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use std::time::Duration;
+
+    use runtime::{InProcess, Offload, TokioClock};
+    use tonic::Response;
+
+    use super::*;
+
+    struct Answering(Duration);
+
+    #[tonic::async_trait]
+    impl Querier for Answering {
+        async fn instant(
+            &self,
+            _: Request<v1::InstantRequest>,
+        ) -> Result<Response<v1::InstantResponse>, Status> {
+            tokio::time::sleep(self.0).await;
+            Ok(Response::new(v1::InstantResponse::default()))
+        }
+    }
+
+    /// Returns the milliseconds of three queries to queriers in these states, which take these milliseconds each.
+    async fn times(all: [(v1::MemberState, u64); 2]) -> Vec<u128> {
+        let clock = Arc::new(TokioClock::starting_at(Timestamp::default()));
+        let components = Components::new(clock, Arc::new(InProcess::default()), Offload::Inline);
+        let (mut cluster, mut registrations) = (Cluster::default(), Vec::new());
+        for (address, (state, millis)) in ["a:1", "b:1"].into_iter().zip(all) {
+            let querier: Arc<dyn Querier> = Arc::new(Answering(Duration::from_millis(millis)));
+            registrations.push(components.local.register(address.to_owned(), querier));
+            cluster.members.push(v1::Member {
+                role: v1::Role::Querier.into(),
+                state: state.into(),
+                grpc: address.to_owned(),
+                ..v1::Member::default()
+            });
+        }
+
+        let (_sender, cluster) = watch::channel(Arc::new(cluster));
+        let (queriers, mut times) = (Queriers::new(cluster, Vec::new(), components), Vec::new());
+        for _ in 0..3 {
+            let began = Instant::now();
+            assert!(queriers.probe().await);
+            times.push(began.elapsed().as_millis());
+        }
+        times
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn a_slow_answer_moves_the_next_queries_to_another_active_querier() {
+        use v1::MemberState::{Active, Unhealthy};
+        assert_eq!(times([(Active, 700), (Active, 10)]).await, [700, 10, 10]);
+        assert_eq!(times([(Active, 300), (Active, 10)]).await, [300; 3]);
+        assert_eq!(times([(Active, 700), (Unhealthy, 10)]).await, [700; 3]);
+    }
 }
