@@ -110,8 +110,8 @@ impl PushdownService {
         let (selection, encode) = (request.selection as usize, sample_messages::read);
         let pinned = self.pins.lock().get(&request.pin).and_then(Weak::upgrade);
         let pinned = pinned.filter(|pinned| selection < pinned.selections.len());
-        let pinned =
-            pinned.ok_or_else(|| Status::not_found("the selection is no longer pinned"))?;
+        // A pin ends with its call, also if that has declined its picked groups. The ingester has not failed then.
+        let pinned = pinned.ok_or_else(|| decline("the selection is no longer pinned"))?;
         let keys = request.groups.into_iter().map(GroupKey).collect();
         let mode = match request.query {
             Some(query) => ReadMode::Aggregated {

@@ -3,10 +3,12 @@ use std::{num::NonZeroU64, sync::Arc};
 
 use cluster::{
     Aggregation, CoverageCache, IngesterClient, IngesterError, PickRequest, Pin, ReadBatch,
-    ReadMode, SentQuery, Sessions, SummaryRequest,
+    ReadBatches, ReadMode, SentQuery, Sessions, SummaryRequest,
 };
 use futures::{FutureExt as _, TryStreamExt as _};
-use model::{DataVersion, Labels, Millis, NodeId, SparseColumn, Steps, SummaryOptions, TimeRange};
+use model::{
+    DataVersion, GroupKey, Labels, Millis, NodeId, SparseColumn, Steps, SummaryOptions, TimeRange,
+};
 use proto::{WriteKind, v1};
 use runtime::Components;
 
@@ -175,8 +177,8 @@ async fn a_pin_exists_until_the_querier_drops_it() {
     }
 }
 
-#[tokio::test(start_paused = true)]
-async fn picked_groups_arrive_in_the_first_call_and_the_others_stay_pinned() {
+/// Starts an [`ingester`] with a second target, whose only series has the value 5. Also returns the key of that target.
+async fn ingester_with_two_targets() -> (Harness, GroupKey) {
     let harness = ingester().await;
     let other = model::Target {
         labels: Labels::from_pairs([("job", "a"), ("instance", "other")]),
@@ -185,8 +187,17 @@ async fn picked_groups_arrive_in_the_first_call_and_the_others_stay_pinned() {
     harness.exporter.page("/other", "m 5\n");
     (harness.discoverer).assign(vec![target("a", "/metrics"), other.clone()]);
     seconds(45).await;
+    (harness, other.key())
+}
 
-    let (text, steps) = ("sum(m)", Steps::Instant(harness.now()));
+/// Lets the ingester pick all groups of the aggregation `text` but the `contested` ones. Returns the answers for the picked groups, and for the others.
+async fn pick(
+    harness: &Harness,
+    sessions: &Sessions,
+    text: &str,
+    contested: &[GroupKey],
+) -> [ReadBatches; 2] {
+    let steps = Steps::Instant(harness.now());
     let plan = promql::plan(&promql::parse(text).unwrap(), steps, &Default::default()).unwrap();
     let options = SummaryOptions {
         with_instances: true,
@@ -197,54 +208,77 @@ async fn picked_groups_arrive_in_the_first_call_and_the_others_stay_pinned() {
         text: text.into(),
         plan: Arc::new(plan),
     });
-    let sum = async |answer: cluster::ReadBatches| {
-        let batches: Vec<_> = answer.try_collect().await.unwrap();
-        let states = batches.into_iter().filter_map(|batch| batch.partial);
-        Vec::from_iter(states.map(|(_, state)| state.series[0].numbers[0]))
+    let request = Arc::new(SummaryRequest {
+        max_small_series: 0,
+        archived: None,
+        writers: Vec::new(),
+        picks: PickRequest {
+            units: vec![vec![0]],
+            query: Some(query.clone()),
+            contested: contested.iter().map(|key| key.0).collect(),
+            ..PickRequest::default()
+        },
+        grouping_labels: Default::default(),
+        selections,
+        max_memory: 4 << 20,
+        has_priority: false,
+        accepts_thinned: false,
+    });
+
+    let mut described = Vec::new();
+    let take = |batch: ReadBatch| {
+        described.extend(batch.summaries.iter().map(|summary| summary.group));
+        true
     };
+    let answer = client(harness, sessions, NODE).summarize(request, take);
+    let pin = answer.await.unwrap().1.unwrap();
+    assert_eq!(described, contested);
+
+    let mode = ReadMode::Aggregated {
+        query,
+        division: Default::default(),
+    };
+    [Arc::clone(&pin).read_picked(), pin.read(0, described, mode)]
+}
+
+/// Returns the first number of each state in `answer`.
+async fn states(answer: ReadBatches) -> Result<Vec<f64>, IngesterError> {
+    let batches: Vec<_> = answer.map_err(IngesterError::of_read).try_collect().await?;
+    let states = batches.into_iter().filter_map(|batch| batch.partial);
+    Ok(states.map(|(_, one)| one.series[0].numbers[0]).collect())
+}
+
+#[tokio::test(start_paused = true)]
+async fn picked_groups_arrive_in_the_first_call_and_the_others_stay_pinned() {
+    let (harness, other) = ingester_with_two_targets().await;
 
     // The later queries use the session of the first.
     let sessions = Sessions::default();
-    for contested in [vec![], vec![other.key().0], vec![]] {
-        let request = Arc::new(SummaryRequest {
-            max_small_series: 0,
-            archived: None,
-            writers: Vec::new(),
-            picks: PickRequest {
-                units: vec![vec![0]],
-                query: Some(query.clone()),
-                contested: contested.clone(),
-                ..PickRequest::default()
-            },
-            grouping_labels: Default::default(),
-            selections: selections.clone(),
-            max_memory: 4 << 20,
-            has_priority: false,
-            accepts_thinned: false,
-        });
-        let mut described = Vec::new();
-        let take = |batch: ReadBatch| {
-            described.extend(batch.summaries.iter().map(|summary| summary.group));
-            true
-        };
-        let answer = client(&harness, &sessions, NODE).summarize(request, take);
-        let pin = answer.await.unwrap().1.unwrap();
-        assert_eq!(Vec::from_iter(described.iter().map(|key| key.0)), contested);
-
-        let picked = sum(Arc::clone(&pin).read_picked()).await;
-        if described.is_empty() {
-            assert_eq!(picked, [205.0]);
-            continue;
+    for contested in [vec![], vec![other], vec![]] {
+        let [picked, rest] = pick(&harness, &sessions, "sum(m)", &contested).await;
+        if contested.is_empty() {
+            assert_eq!(states(picked).await, Ok(vec![205.0]));
+        } else {
+            assert_eq!(states(picked).await, Ok(vec![200.0]));
+            assert_eq!(states(rest).await, Ok(vec![5.0]));
         }
-        let mode = ReadMode::Aggregated {
-            query: query.clone(),
-            division: Default::default(),
-        };
-        let rest = sum(pin.read(0, described, mode)).await;
-        assert_eq!((picked, rest), (vec![200.0], vec![5.0]));
     }
     seconds(1).await;
     assert!(harness.page("/metrics").await.contains("_open_streams 0\n"));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_ingester_that_declines_its_picked_groups_has_not_failed_for_the_others() {
+    let (harness, other) = ingester_with_two_targets().await;
+    let duplicates = r#"sum(label_replace(m, "i", "same", "i", ".*"))"#;
+
+    for answer in pick(&harness, &Sessions::default(), duplicates, &[other]).await {
+        let result = states(answer).await;
+        assert!(
+            matches!(result, Err(IngesterError::Rejected(_))),
+            "{result:?}"
+        );
+    }
 }
 
 #[tokio::test(start_paused = true)]
