@@ -13,9 +13,7 @@ async fn synced_samples_survive_when_all_processes_are_killed() {
     let pages = Pages::start().await;
     let config = pages.config(TARGETS, "1s");
     fs::write(dir.path().join("prometheus.yml"), config).unwrap();
-    // Both replicas scrape each slot of so short an interval. A query that went on without a slow one would show the scrapes of the other.
-    let flags = &["--querier-arg=--query.hedge-delay=1m"];
-    let cluster = start_cluster(dir.path(), flags).await;
+    let cluster = start_cluster(dir.path(), &[]).await;
     let expr = "{job=\"pages\",__name__=~\"up|pages_total|level\"}[1h]";
     until("each target has two samples", async || {
         let twice = "count(count_over_time(pages_total[1h]) >= 2)";
@@ -47,7 +45,7 @@ async fn synced_samples_survive_when_all_processes_are_killed() {
     );
     cluster.kill().await.unwrap();
 
-    let cluster = start_cluster(dir.path(), flags).await;
+    let cluster = start_cluster(dir.path(), &[]).await;
     let after = until("query results are complete", async || {
         cluster.api().query(expr, Some(killed)).await
     })

@@ -17,8 +17,6 @@ pub(super) async fn start_cluster(site: &Site, more: &[&str]) -> Cluster {
     let mut flags = Vec::from_iter(archive.map(|flag| format!("--ingester-arg={flag}")));
     flags.extend(["--discoverers=1", "--ingesters=2", "--rulers=0"].map(str::to_owned));
     flags.push("--querier-arg=--web.enable-admin-api".to_owned());
-    // A pack has the better of two scrapes of a slot. A query that goes on without a slow replica may have the other one.
-    flags.push("--querier-arg=--query.hedge-delay=1m".to_owned());
     let flags = Vec::from_iter(flags.iter().map(String::as_str));
     Cluster::start(site.clock.command(binary()), site.dir.path(), &flags)
         .await

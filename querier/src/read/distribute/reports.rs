@@ -3,8 +3,10 @@ use std::{sync::Arc, time::Duration};
 
 use cluster::{Cluster, IngesterClient, IngesterError, Pin, ReadBatch, SummaryRequest};
 use coverage::Coverage;
+use hashring::MIN_SHARED_INTERVAL;
 use model::{
-    Changes, Damage, DynSort as _, GroupContent, GroupSummary, NodeId, Outcome, Timestamp,
+    Changes, Damage, DynSort as _, GroupContent, GroupSlice, GroupSummary, Millis, NodeId, Outcome,
+    Stamp, Timestamp,
 };
 use parking_lot::Mutex;
 use tracing::{Instrument as _, field::Empty};
@@ -40,7 +42,7 @@ pub(super) struct Reports {
     fetch: Arc<Fetch>,
     /// One for each selection, until its groups are assigned.
     pub(super) surveys: Vec<Mutex<Option<Survey>>>,
-    /// The hedge delay. `None` once an ingester has reported a failed scrape, since a slow replica may have a successful one.
+    /// The hedge delay. `None` once an ingester has reported a slot of which a slow replica may have a better scrape.
     hedge: Mutex<Option<Duration>>,
 }
 
@@ -159,7 +161,7 @@ impl Reports {
         if let Some(survey) = &mut *survey {
             self.fetch
                 .count(0, batch.summaries.iter().map(n_bytes).sum::<usize>() as i64);
-            if has_failed_scrape(&batch) {
+            if may_have_better_scrapes(&batch) {
                 *self.hedge.lock() = None;
             }
             survey.add_summaries(node, batch.summaries);
@@ -180,19 +182,22 @@ impl Reports {
     }
 }
 
-fn has_failed_scrape(batch: &ReadBatch) -> bool {
-    let runs = batch
-        .summaries
-        .iter()
-        .flat_map(|summary| match &summary.content {
-            GroupContent::Rows(runs) => &runs[..],
-            GroupContent::Digest(_) | GroupContent::RunningDigest(_) => &[],
-        });
-    let rows = batch.slices.iter().flat_map(|slice| &slice.rows);
-    let stamps = runs.filter(|run| run.is_in_range).map(|run| run.stamp);
-    stamps
-        .chain(rows.map(|row| row.stamp))
-        .any(|stamp| stamp.outcome == Outcome::Failed)
+/// Returns true if other replicas have scraped some slots of `batch` themselves: after a failure, or at a short interval.
+fn may_have_better_scrapes(batch: &ReadBatch) -> bool {
+    let is_short = |interval: Millis| Millis::ZERO < interval && interval < MIN_SHARED_INTERVAL;
+    let has_failed = |stamp: Stamp| stamp.outcome == Outcome::Failed;
+
+    let in_summary = |summary: &GroupSummary| match &summary.content {
+        GroupContent::Rows(runs) => (runs.iter())
+            .any(|run| is_short(run.interval) || (run.is_in_range && has_failed(run.stamp))),
+        GroupContent::Digest(_) | GroupContent::RunningDigest(_) => false,
+    };
+    let in_slice = |slice: &GroupSlice| {
+        let mut intervals = (slice.rows.windows(2)).map(|pair| pair[1].slot - pair[0].slot);
+        !slice.group.is_pushed()
+            && (intervals.any(is_short) || slice.rows.iter().any(|row| has_failed(row.stamp)))
+    };
+    batch.summaries.iter().any(in_summary) || batch.slices.iter().any(in_slice)
 }
 
 /// Returns the approximate memory of a summary in a [`Survey`].
@@ -206,4 +211,55 @@ fn n_bytes(summary: &GroupSummary) -> usize {
             + size_of_val(&summary.instances[..])
             + size_of_val(&summary.label_sets[..])
             + size_of_val(&summary.groupings[..]))
+}
+
+#[cfg(test)]
+mod tests {
+    use model::{GroupKey, RowHeader, TimeRange};
+
+    use super::*;
+
+    /// Returns whether a query waits for slow replicas after three such rows in a summary, and in a slice.
+    fn waits(seconds: i64, outcome: Outcome) -> [bool; 2] {
+        let (group, stamp) = (
+            GroupKey::for_target(1),
+            Stamp {
+                outcome,
+                ..Stamp::HISTORY
+            },
+        );
+        let slots = (0..3).map(|i| Timestamp::from_millis(i * seconds * 1000));
+        let rows = Vec::from_iter(slots.map(|slot| RowHeader {
+            slot,
+            at: slot,
+            stamp,
+        }));
+        let described = ReadBatch {
+            summaries: vec![GroupSummary {
+                group,
+                n_series: 1,
+                instances: Vec::new(),
+                label_sets: Vec::new(),
+                groupings: Vec::new(),
+                content: GroupContent::of_rows(&rows, TimeRange::ALL),
+            }],
+            ..ReadBatch::default()
+        };
+        let sent = ReadBatch {
+            slices: vec![GroupSlice {
+                group,
+                rows,
+                series: Vec::new(),
+            }],
+            ..ReadBatch::default()
+        };
+        [described, sent].each_ref().map(may_have_better_scrapes)
+    }
+
+    #[test]
+    fn a_query_waits_for_a_slow_replica_that_has_scrapes_of_its_own() {
+        assert_eq!(waits(5, Outcome::Success), [false; 2]);
+        assert_eq!(waits(4, Outcome::Success), [true; 2]);
+        assert_eq!(waits(15, Outcome::Failed), [true; 2]);
+    }
 }
