@@ -26,7 +26,10 @@ use tower::ServiceExt as _;
 use tower_http::{
     CompressionLevel,
     catch_panic::CatchPanicLayer,
-    compression::{CompressionLayer, DefaultPredicate, Predicate as _, predicate::SizeAbove},
+    compression::{
+        CompressionLayer, DefaultPredicate, Predicate as _,
+        predicate::{NotForContentType, SizeAbove},
+    },
 };
 use tracing::debug;
 
@@ -50,6 +53,8 @@ const MAX_STREAMS: u32 = 32;
 const COMPRESSION: CompressionLevel = CompressionLevel::Precise(2);
 /// A smaller response fits into one packet anyway.
 const MIN_COMPRESSED_BYTES: u64 = 1024;
+/// The type of the chunks of remote read, which are compressed already. Go's clients accept gzip by default.
+const CHUNKS: &str = "application/x-streamed-protobuf";
 /// How long a TLS handshake may take.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);
 
@@ -123,9 +128,12 @@ impl Server {
         stop: CancellationToken,
     ) -> BoxFuture<'static, io::Result<()>> {
         Box::pin(async move {
+            let is_worthwhile = DefaultPredicate::new()
+                .and(SizeAbove::new(MIN_COMPRESSED_BYTES))
+                .and(NotForContentType::const_new(CHUNKS));
             let compression = CompressionLayer::new()
                 .quality(COMPRESSION)
-                .compress_when(DefaultPredicate::new().and(SizeAbove::new(MIN_COMPRESSED_BYTES)));
+                .compress_when(is_worthwhile);
             let site = Arc::new(Site {
                 router: router.layer(compression).layer(CatchPanicLayer::new()),
                 preflights: self.preflights.fallback(StatusCode::NO_CONTENT),

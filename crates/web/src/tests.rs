@@ -19,6 +19,7 @@ use crate::{Server, Settings};
 const ADDRESS: &str = "a.inside:1";
 /// The size of the page `/large`.
 const LARGE: usize = 8 << 20;
+const CHUNKS: &str = "application/x-streamed-protobuf; proto=prometheus.ChunkedReadResponse";
 
 /// Serves a page at `/` that returns the request's body.
 async fn serve(settings: Settings) -> InProcess {
@@ -32,6 +33,10 @@ async fn serve(settings: Settings) -> InProcess {
         )
         .route("/busy", get(std::future::pending::<()>))
         .route("/large", get(async || vec![0_u8; LARGE]))
+        .route(
+            "/chunks",
+            get(async || ([("Content-Type", CHUNKS)], vec![0_u8; LARGE])),
+        )
         .route("/metrics", get(async || "metrics"))
         .route("/-/healthy", get(async || "healthy"));
     let server = Server::new(listener, settings).unwrap();
@@ -50,7 +55,7 @@ async fn exchange(mut connection: Connection, request: &str) -> String {
     let mut answer = Vec::new();
     // The server may close the connection without a TLS message.
     let _ = connection.read_to_end(&mut answer).await;
-    String::from_utf8(answer).unwrap()
+    String::from_utf8_lossy(&answer).into_owned()
 }
 
 async fn ask(network: &InProcess, request: &str) -> String {
@@ -82,6 +87,20 @@ async fn occupy(network: &InProcess, n: usize, request: &str) -> Vec<Connection>
         sleep(Duration::from_millis(1)).await;
     }
     connections
+}
+
+#[tokio::test(start_paused = true)]
+async fn large_answers_are_compressed_except_for_the_chunks_of_remote_read() {
+    let network = serve(Settings::default()).await;
+    for (path, is_compressed) in [("/large", true), ("/chunks", false), ("/", false)] {
+        let answer = ask(&network, &get_page(path, "Accept-Encoding: gzip\r\n")).await;
+        assert!(answer.starts_with("HTTP/1.1 200"), "{path}");
+        assert_eq!(
+            answer.contains("content-encoding: gzip"),
+            is_compressed,
+            "{path}"
+        );
+    }
 }
 
 #[tokio::test]
