@@ -8,7 +8,7 @@ use model::{SeriesQuery, Timestamp};
 use prost::Message;
 use proto::{
     COVERAGE_KEY, DELETION_KEY, STATE_KEY, UNREPLICATED_KEY, WireError,
-    v1::{self, ingester_server::Ingester, target_status},
+    v1::{self, ingester_server::Ingester, target_status, targets_request::Detail},
 };
 use tonic::{Request, Response, Status, metadata::MetadataMap};
 use tsdb::Tsdb;
@@ -321,9 +321,13 @@ fn target_status(state: &TargetState, request: v1::TargetsRequest) -> v1::Target
         Health::Up => target_status::Health::Up,
         Health::Down => target_status::Health::Down,
     };
-    let target = match request.without_discovered {
-        true => v1::Target::without_discovered(&state.target),
-        false => (&state.target).into(),
+    let target = match request.detail() {
+        Detail::All => (&state.target).into(),
+        Detail::WithoutDiscovered => v1::Target::without_discovered(&state.target),
+        Detail::OnlyAddress => v1::Target {
+            address: state.target.settings.address.clone(),
+            ..v1::Target::default()
+        },
     };
     v1::TargetStatus {
         target: Some(target),

@@ -4,13 +4,17 @@ use std::sync::Arc;
 use axum::{extract::State, response::Response};
 use config::RuleKind;
 use model::{Labels, METRIC_NAME, MatchOp, Matcher, Millis, TimeRange, quote::quote};
+use proto::v1::targets_request::Detail;
 use rules::replay::ReplayError;
 use why::{Alert, AlertChoice, Question, Rule, Server};
 
 use super::replay::{self, Call};
 use crate::{
     answers,
-    api::{Answered, Api, ApiError, Params, Reply, common::error::ErrorType, scraping::targets},
+    api::{
+        Answered, Api, ApiError, Params, Reply, common::error::ErrorType,
+        scraping::scrapes::Scrapes,
+    },
     query::{Completeness, history::StoredHistory},
 };
 
@@ -128,13 +132,13 @@ fn run(
     }
 
     let scrape_errors = || {
-        let asked = history.wait(targets::scrapes(api))?;
-        let (scrapes, _) = asked.map_err(|error| ReplayError::Failed(error.message))?;
-        let failed = scrapes
-            .into_values()
-            .filter(|(_, scrape)| !scrape.error.is_empty());
+        let asked = history.wait(Scrapes::ask(api, Detail::WithoutDiscovered))?;
+        let scrapes = asked.map_err(|error| ReplayError::Failed(error.message))?;
+        let failed = scrapes.targets().filter(|(_, target, scrape)| {
+            !scrape.error.is_empty() && api.engine.visible().has(&target.labels)
+        });
         Ok(failed
-            .map(|(target, scrape)| (target.labels, scrape.error))
+            .map(|(_, target, scrape)| (target.labels, scrape.error.clone()))
             .collect())
     };
     let server = Server {

@@ -7,7 +7,7 @@ use std::{
 use axum::extract::State;
 use cluster::MEMORY_PER_SERIES;
 use model::{GroupKey, JOB_LABEL, METRIC_NAME, MatchOp, Matcher, quote::quote};
-use proto::v1;
+use proto::v1::{self, targets_request::Detail};
 
 use super::{
     tsdb,
@@ -15,7 +15,7 @@ use super::{
 };
 use crate::{
     answers::{DropEffect, DropPlace, DropStep},
-    api::{Answered, Api, ApiError, Params, Reply, scraping::targets},
+    api::{Answered, Api, ApiError, Params, Reply, scraping::scrapes::Scrapes},
     read_counts::selector_text,
 };
 
@@ -151,10 +151,10 @@ async fn places_of(
     groups: &BTreeSet<GroupKey>,
     warnings: &mut Vec<String>,
 ) -> Result<BTreeMap<DropPlace, BTreeSet<String>>, ApiError> {
-    let (scrapes, more) = targets::scrapes_of_all_teams(api).await?;
-    warnings.extend(more);
+    let mut scrapes = Scrapes::ask(api, Detail::WithoutDiscovered).await?;
+    warnings.append(&mut scrapes.warnings);
     let (mut places, mut pushed) = (BTreeMap::<_, BTreeSet<_>>::new(), jobs.clone());
-    for ((group, _), (target, _)) in scrapes {
+    for (group, target, _) in scrapes.targets() {
         if groups.contains(&group) {
             pushed.remove(target.labels.value(JOB_LABEL));
             let is_monitor = MONITORS.iter().any(|prefix| target.job.starts_with(prefix));

@@ -1,20 +1,20 @@
 //! `/targets` and `/scrape_pools`: the targets that the leading discoverer found, with the last scrapes of the ingesters.
 use std::{
-    collections::{BTreeMap, BTreeSet, HashMap},
+    collections::{BTreeMap, BTreeSet},
     sync::Arc,
 };
 
 use axum::extract::State;
-use cluster::{Cluster, DiscovererClient, IngesterClient};
+use cluster::{Cluster, DiscovererClient};
 use config::{shown_labels, shown_scrape_url};
-use model::{GroupKey, JOB_LABEL, Labels, NodeId, Target, TimeRange, Timestamp, format_duration};
-use proto::v1;
+use model::{JOB_LABEL, Labels, Target, Timestamp, format_duration};
+use proto::v1::{self, targets_request::Detail};
 
+use super::scrapes::{Scrape, Scrapes};
 use crate::{
     answers::{Discovery, DiscoveryFailure},
     api::{Answered, Api, ApiError, Params, Reply},
     json::Fields,
-    read::Purpose,
     times::rfc3339,
 };
 
@@ -28,40 +28,13 @@ struct Discovered {
     n_dropped: BTreeMap<String, u64>,
 }
 
-/// The last scrape of a target.
-#[derive(Clone, Debug)]
-pub(crate) struct Scrape {
-    pub(crate) health: v1::target_status::Health,
-    rank: u32,
-    pub(crate) error: String,
-    /// The kind of the error. Empty unless the scrape has failed.
-    cause: String,
-    at: Timestamp,
-    duration_seconds: f64,
-    /// The ingesters that scrape the target.
-    ingesters: Vec<NodeId>,
-}
-
-impl Scrape {
-    /// Returns true if this scrape is preferred over `other`: it is later, or made by the first replica.
-    fn supersedes(&self, other: &Self) -> bool {
-        let order = |s: &Self| {
-            let is_known = s.health != v1::target_status::Health::Unknown;
-            (is_known, s.at, std::cmp::Reverse(s.rank))
-        };
-        order(self) > order(other)
-    }
-}
-
-/// The last scrapes by target. Targets with equal keys have different URLs.
-pub(crate) type Scrapes = HashMap<(GroupKey, String), (Target, Scrape)>;
-
 /// `/api/v1/targets`
 pub(crate) async fn targets(State(api): State<Arc<Api>>, params: Params) -> Answered {
     let state = params.get("state").to_lowercase();
     let wants = |what: &str| ["", "any", what].contains(&state.as_str());
-    let (discovered, scraped) = tokio::join!(discovered(&api), scrapes(&api));
-    let ((scrapes, warnings), discovered) = match discovered {
+    let (discovered, scraped) =
+        tokio::join!(discovered(&api), Scrapes::ask(&api, Detail::OnlyAddress));
+    let (scrapes, discovered) = match discovered {
         Ok(discovered) => (scraped?, discovered),
         Err(why) => as_ingesters_know(&api, &why).await?,
     };
@@ -83,7 +56,7 @@ pub(crate) async fn targets(State(api): State<Arc<Api>>, params: Params) -> Answ
         .filter(|(job, _)| wants("dropped") && is_asked(job));
     let reply = Reply::object(|fields| {
         fields.objects("activeTargets", active, |fields, target| {
-            write_target(fields, target, scrape_of(&scrapes, target), &cluster);
+            write_target(fields, target, scrapes.of(target), &cluster);
         });
         fields.objects("droppedTargets", shown, |fields, (job, labels)| {
             fields.labels("discoveredLabels", &shown_labels(labels));
@@ -100,31 +73,23 @@ pub(crate) async fn targets(State(api): State<Arc<Api>>, params: Params) -> Answ
             counts.raw("null")
         }
     });
-    Ok(reply.with_warnings(warnings))
+    Ok(reply.with_warnings(scrapes.warnings))
 }
 
-/// Returns the scrapes with their warnings, and the targets among them. That is all there is without a leader, for the reason `why`.
-async fn as_ingesters_know(
-    api: &Api,
-    why: &str,
-) -> Result<((Scrapes, Vec<String>), Discovered), ApiError> {
-    let (mut scrapes, mut warnings) = ask_ingesters(api, v1::TargetsRequest::default()).await?;
-    keep_visible(api, &mut scrapes);
-    warnings.push(format!(
+/// Returns the scrapes, and the targets among them. That is all there is without a leader, for the reason `why`.
+async fn as_ingesters_know(api: &Api, why: &str) -> Result<(Scrapes, Discovered), ApiError> {
+    let mut scrapes = Scrapes::ask(api, Detail::All).await?;
+    (scrapes.warnings).push(format!(
         "targets are shown as the ingesters know them: {why}"
     ));
+
+    let targets = scrapes.targets().map(|(_, target, _)| target);
+    let visible = targets.filter(|target| api.engine.visible().has(&target.labels));
     let discovered = Discovered {
-        active: scrapes.values().map(|(target, _)| target.clone()).collect(),
+        active: visible.collect(),
         ..Discovered::default()
     };
-    Ok(((scrapes, warnings), discovered))
-}
-
-/// Returns the last scrape of `target`, under whichever of its keys it is scraped.
-pub(crate) fn scrape_of<'s>(scrapes: &'s Scrapes, target: &Target) -> Option<&'s Scrape> {
-    let find = |key| scrapes.get(&(key, target.url()));
-    let found = find(target.distinct_key()).or_else(|| find(target.key()));
-    found.map(|(_, scrape)| scrape)
+    Ok((scrapes, discovered))
 }
 
 fn write_target(
@@ -265,66 +230,4 @@ async fn discovered(api: &Api) -> Result<Discovered, String> {
         dropped: answer.dropped.into_iter().map(dropped).collect(),
         n_dropped: answer.n_dropped.into_iter().collect(),
     })
-}
-
-/// Returns the last scrapes of the caller's targets on all ingesters, and warnings if some did not answer. The targets lack their discovered labels.
-pub(crate) async fn scrapes(api: &Api) -> Result<(Scrapes, Vec<String>), ApiError> {
-    let (mut scrapes, warnings) = scrapes_of_all_teams(api).await?;
-    keep_visible(api, &mut scrapes);
-    Ok((scrapes, warnings))
-}
-
-fn keep_visible(api: &Api, scrapes: &mut Scrapes) {
-    scrapes.retain(|_, (target, _)| api.engine.visible().has(&target.labels));
-}
-
-pub(crate) async fn scrapes_of_all_teams(api: &Api) -> Result<(Scrapes, Vec<String>), ApiError> {
-    let request = v1::TargetsRequest {
-        without_discovered: true,
-    };
-    ask_ingesters(api, request).await
-}
-
-async fn ask_ingesters(
-    api: &Api,
-    request: v1::TargetsRequest,
-) -> Result<(Scrapes, Vec<String>), ApiError> {
-    let now = TimeRange::at(api.engine.components.clock.now());
-    let ask = |ingester: IngesterClient| ingester.targets(request);
-    let asked = api.engine.reader.ask(now, Purpose::State, ask).await?;
-    let warnings = asked.warning().into_iter().collect();
-    let mut scrapes = Scrapes::new();
-    let statuses = asked.answers.into_iter();
-    let statuses = statuses.flat_map(|(node, answer)| {
-        let of_node = answer.into_iter();
-        of_node.map(move |status| (node, status))
-    });
-    for (node, status) in statuses {
-        let Some(Ok(target)) = status.target.as_ref().map(Target::try_from) else {
-            continue;
-        };
-        let mut scrape = Scrape {
-            health: status.health(),
-            rank: status.rank,
-            error: status.last_error.clone(),
-            cause: status.last_error_cause.clone(),
-            at: Timestamp::from_millis(status.last_scrape_millis),
-            duration_seconds: status.last_duration_seconds,
-            ingesters: vec![node],
-        };
-        let key = (GroupKey(status.key), target.url());
-        match scrapes.get_mut(&key) {
-            Some((_, other)) => {
-                other.ingesters.push(node);
-                if scrape.supersedes(other) {
-                    scrape.ingesters = std::mem::take(&mut other.ingesters);
-                    *other = scrape;
-                }
-            }
-            None => {
-                scrapes.insert(key, (target, scrape));
-            }
-        }
-    }
-    Ok((scrapes, warnings))
 }

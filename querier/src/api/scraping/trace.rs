@@ -5,11 +5,12 @@ use axum::extract::State;
 use cluster::{Cluster, DiscovererClient};
 use config::{shown_label_value, shown_labels, shown_scrape_url};
 use model::{Labels, RelabelRule, Target, format_duration, relabel_builder};
-use proto::v1::{self, target_status::Health};
+use proto::v1::{self, target_status::Health, targets_request::Detail};
 
 use super::{
     relabelling::write_rule,
-    targets::{Scrape, health, scrapes, sees_discovered, sees_namespace, write_extras},
+    scrapes::{Scrape, Scrapes},
+    targets::{health, sees_discovered, sees_namespace, write_extras},
 };
 use crate::{
     api::{Answered, Api, ApiError, Params, Reply},
@@ -50,14 +51,17 @@ pub(crate) async fn trace(State(api): State<Arc<Api>>, params: Params) -> Answer
                 .await
         }
     };
-    let (found, scraped) = tokio::join!(api.discoverers.on_leader(search), scrapes(&api));
+    let (found, scraped) = tokio::join!(
+        api.discoverers.on_leader(search),
+        Scrapes::ask(&api, Detail::OnlyAddress)
+    );
     let found = found.map_err(|status| ApiError::unavailable(status.message().to_owned()))?;
-    let (mut found, (scrapes, warnings)) = (found.into_inner(), scraped?);
+    let (mut found, scrapes) = (found.into_inner(), scraped?);
     keep_visible(&api, &mut found);
     let (configuration, cluster) = (api.engine.configuration(), api.engine.cluster()?);
     let n_jobs = configuration.relabeling.len();
 
-    let scrape = |target: &Target| super::targets::scrape_of(&scrapes, target);
+    let scrape = |target: &Target| scrapes.of(target);
     let active: Result<Vec<Target>, _> = found.active.iter().map(Target::try_from).collect();
     let mut active = active.map_err(|error| ApiError::unavailable(error.to_string()))?;
     active.retain(|target| api.engine.visible().has(&target.labels));
@@ -83,7 +87,7 @@ pub(crate) async fn trace(State(api): State<Arc<Api>>, params: Params) -> Answer
         fields.objects("dropped", &dropped, write_dropped);
         fields.objects("invalid", &found.invalid, write_invalid);
     });
-    Ok(reply.with_warnings(warnings))
+    Ok(reply.with_warnings(scrapes.warnings))
 }
 
 /// Removes what the caller may not see of all that has no final labels.
