@@ -125,8 +125,6 @@ pub struct ReadBatch {
     pub damage: Vec<Damage>,
     /// The index of a cut, and a part of its state.
     pub partial: Option<(usize, Partial)>,
-    /// Groups without a selected sample.
-    pub empty: Vec<GroupKey>,
     /// The number of series that were read.
     pub n_series: u64,
     /// The number of their samples.

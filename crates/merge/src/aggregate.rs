@@ -60,8 +60,6 @@ pub struct Groups<'g, R> {
 pub struct Aggregated {
     /// The index and the state of each cut of the selection.
     pub partials: Vec<(usize, Partial)>,
-    /// The groups without a sample of the series that are listed for some side.
-    pub empty: Vec<GroupKey>,
     /// The number of series that were read.
     pub n_series: u64,
     /// The number of their samples.
@@ -116,20 +114,13 @@ where
         .into_iter()
         .map(evaluate)
         .collect::<Result<_, EvalError>>()?;
-    let sizes = source.0.values().flat_map(|side| {
-        let sizes = groups.keys.iter().zip(&side.sizes);
-        let listed = sizes.filter(|(key, _)| (groups.n_series)(side.selection, **key) > 0);
-        listed.filter_map(|(key, size)| Some((*key, *size.get()?)))
-    });
-    let sizes = Vec::from_iter(sizes).into_iter();
+    let sizes = source.0.values().flat_map(|side| &side.sizes);
+    let sizes = sizes.filter_map(OnceLock::get);
     Ok(Aggregated {
         partials,
-        n_series: sizes.clone().map(|(_, size)| size.n_series).sum(),
-        n_samples: sizes.clone().map(|(_, size)| size.n_samples).sum(),
-        n_omitted: sizes.clone().map(|(_, size)| size.n_omitted).sum(),
-        empty: sizes
-            .filter_map(|(key, size)| (size.n_series == 0).then_some(key))
-            .collect(),
+        n_series: sizes.clone().map(|size| size.n_series).sum(),
+        n_samples: sizes.clone().map(|size| size.n_samples).sum(),
+        n_omitted: sizes.map(|size| size.n_omitted).sum(),
     })
 }
 

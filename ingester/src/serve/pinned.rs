@@ -259,9 +259,6 @@ impl PinnedQuery {
                 }
                 (Err(error), _) => return Err(error.into()),
             };
-            if slices.is_empty() {
-                batch.empty.push(key);
-            }
             for slice in slices {
                 n_bytes += merge::n_bytes(&slice);
                 batch.n_series += slice.series.len() as u64;
@@ -274,7 +271,6 @@ impl PinnedQuery {
         Ok(batch)
     }
 
-    /// Reads a group, which gives no slice if it has no selected sample.
     fn group(
         &self,
         selection: usize,
@@ -360,7 +356,6 @@ impl PinnedQuery {
         let clock: Option<&Clock<'_>> = plan.options.measure_parts.then_some(&clock);
         let aggregated = merge::aggregate(plan, &groups, check, clock).map_err(decline)?;
         let last = ReadBatch {
-            empty: aggregated.empty,
             n_series: aggregated.n_series,
             n_samples: aggregated.n_samples,
             n_omitted: aggregated.n_omitted,

@@ -74,7 +74,6 @@ pub(super) fn read(batch: ReadBatch) -> Vec<v1::ReadResponse> {
     });
     let mut messages: Vec<_> = slices.chain(states).collect();
     let last = v1::ReadResponse {
-        empty_groups: batch.empty.into_iter().map(|key| key.0).collect(),
         n_series: batch.n_series,
         n_samples: batch.n_samples,
         n_omitted: batch.n_omitted,

@@ -231,7 +231,6 @@ fn read_batch(
         selection,
         slices: joiner.packed(&message.slices).map_err(invalid)?,
         partial: partial.transpose().map_err(invalid)?,
-        empty: message.empty_groups.into_iter().map(GroupKey).collect(),
         n_series: message.n_series,
         n_samples: message.n_samples,
         n_omitted: message.n_omitted,

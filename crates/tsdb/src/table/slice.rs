@@ -56,7 +56,7 @@ impl RowRange {
 
 /// Merges the tables of a group into its rows in `range` and their series. `labels` returns the labels of a column.
 ///
-/// Returns `None` if there is no row, and for a range of times also if there is no series.
+/// Returns `None` if there is no row. A scraped row counts also without a series, since it may supersede that of another replica.
 pub(crate) fn slice<'a>(
     group: GroupKey,
     tables: Vec<Table>,
@@ -67,15 +67,11 @@ pub(crate) fn slice<'a>(
         return union::slice(group, tables, range.slots_of(group), labels);
     }
     let slice = scraped_slice(group, tables, range, labels);
-    let is_empty = match range {
-        RowRange::Times(_) => slice.series.is_empty(),
-        RowRange::Slots(_) => slice.rows.is_empty(),
-    };
-    (!is_empty).then_some(slice)
+    (!slice.rows.is_empty()).then_some(slice)
 }
 
 /// Like [`slice()`], but for a query, pushed series with different timestamps get a slice each.
-/// The result must not be merged with the slices of another replica.
+/// The result must not be merged with the slices of another replica, so a query gets no slice without a series.
 pub(crate) fn slices<'a>(
     group: GroupKey,
     tables: Vec<Table>,
@@ -87,7 +83,8 @@ pub(crate) fn slices<'a>(
         let all = interleaved::by_series(tables, labels);
         return Vec::from_iter(all.filter_map(|tables| slice(group, tables, range, labels)));
     }
-    Vec::from_iter(slice(group, tables, range, labels))
+    let whole = slice(group, tables, range, labels);
+    Vec::from_iter(whole.filter(|slice| !is_query || !slice.series.is_empty()))
 }
 
 /// Merges what two replicas have of a group: the better row of each scraped slot, and all pushed samples.

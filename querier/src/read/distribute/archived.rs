@@ -11,7 +11,7 @@ use super::{
     Distribution, Pinned, Reports,
     assign::{Survey, assign},
     dispatch::Replicas as _,
-    jobs::PinnedReplicas,
+    jobs::{Output, PinnedReplicas},
 };
 use crate::{
     Strategy,
@@ -83,7 +83,7 @@ impl Distribution<'_> {
                 })
             });
             let outputs = try_join_all(Vec::from_iter(reads)).await?.into_iter();
-            for (cut, partial) in outputs.flat_map(|(output, _)| output.commit()) {
+            for (cut, partial) in outputs.flat_map(Output::commit) {
                 data.partials.entry(cut).or_default().push(partial);
             }
         }

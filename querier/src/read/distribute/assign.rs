@@ -231,12 +231,8 @@ impl Survey {
 }
 
 impl Group {
-    pub(super) fn is_bundled(&self) -> bool {
+    fn is_bundled(&self) -> bool {
         self.bundle.is_some()
-    }
-
-    pub(super) fn has_replicas(&self) -> bool {
-        !self.replicas.is_empty()
     }
 
     /// Returns the ingesters whose replica is the result of merging all replicas.
@@ -265,15 +261,6 @@ impl Group {
     pub(super) fn without(&self, node: NodeId) -> Self {
         let mut rest = self.clone();
         rest.replicas.retain(|(other, _)| *other != node);
-        rest
-    }
-
-    /// Returns the group without the replicas that are equal to that of `node`.
-    pub(super) fn without_copies(&self, node: NodeId) -> Self {
-        let own = self.replicas.iter().find(|(other, _)| *other == node);
-        let mut rest = self.clone();
-        rest.replicas
-            .retain(|(_, other)| own.is_none_or(|(_, own)| own != other));
         rest
     }
 }

@@ -1,15 +1,11 @@
 //! Runs the jobs of a selection, and repeats those of slow or failed ingesters on other replicas.
 //!
 //! A job counts as a whole or not at all: its own output is used, or that of the jobs that replace it. So no group is aggregated twice.
-use std::{
-    collections::{BTreeMap, BTreeSet},
-    pin::pin,
-    time::Duration,
-};
+use std::{collections::BTreeMap, pin::pin, time::Duration};
 
 use cluster::IngesterError;
 use futures::future::{BoxFuture, Either, select, try_join_all};
-use model::{GroupKey, NodeId};
+use model::NodeId;
 use tokio::{
     sync::watch,
     time::{Instant, sleep},
@@ -22,11 +18,8 @@ use crate::read::ReadError;
 pub(super) trait Replicas: Sync {
     type Output: Send;
 
-    /// Runs a job. Also returns the groups that have no selected sample.
-    fn read(
-        &self,
-        job: &Job,
-    ) -> impl Future<Output = Result<(Self::Output, BTreeSet<GroupKey>), ReadError>> + Send;
+    /// Runs a job.
+    fn read(&self, job: &Job) -> impl Future<Output = Result<Self::Output, ReadError>> + Send;
 
     /// Returns true if the other ingesters cover all data.
     fn are_complete_without(&self, nodes: &[NodeId]) -> bool;
@@ -96,23 +89,7 @@ async fn run<R: Replicas>(
             return Ok(outputs);
         }
     }
-    let (output, empty) = result?;
-    // A replica without a selected sample takes no part in a merge, so its rows do not replace those of others.
-    let empty = job.groups.iter().filter(|group| empty.contains(&group.key));
-    let others = Vec::from_iter(
-        empty
-            .map(|group| group.without_copies(node))
-            .filter(Group::has_replicas),
-    );
-    if others.iter().any(Group::is_bundled) {
-        return Err(IngesterError::Rejected(
-            "only another replica may have the series of a group that was merged".to_owned(),
-        )
-        .into());
-    }
-    let mut outputs = dispatch(replicas, others, excluded).await?;
-    outputs.push(output);
-    Ok(outputs)
+    Ok(vec![result?])
 }
 
 /// Reads the groups of `job` from other replicas. Returns `None` if that fails, or if data may be missing then.

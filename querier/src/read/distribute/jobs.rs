@@ -1,6 +1,6 @@
 //! Runs jobs on the ingesters that have pinned a selection.
 use std::{
-    collections::{BTreeMap, BTreeSet},
+    collections::BTreeMap,
     sync::{Arc, atomic::Ordering},
     time::Duration,
 };
@@ -161,7 +161,7 @@ impl PinnedReplicas<'_> {
 impl Replicas for PinnedReplicas<'_> {
     type Output = Output;
 
-    async fn read(&self, job: &Job) -> Result<(Output, BTreeSet<GroupKey>), ReadError> {
+    async fn read(&self, job: &Job) -> Result<Output, ReadError> {
         let unpinned = || IngesterError::Failed("its summaries have no pin".to_owned());
         let (pin, is_local) = self.pinned(job.node).ok_or_else(unpinned)?;
         let (selection, keys) = (job.selection(), job.keys());
@@ -183,9 +183,7 @@ impl Replicas for PinnedReplicas<'_> {
         let output = run_call(call.instrument(span), is_local).await?;
 
         self.record_work(job.node, &keys, &output);
-        let empty = output.batches.iter().flat_map(|batch| &batch.empty);
-        let empty = empty.copied().collect();
-        Ok((output, empty))
+        Ok(output)
     }
 
     fn are_complete_without(&self, nodes: &[NodeId]) -> bool {

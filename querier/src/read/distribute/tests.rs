@@ -93,11 +93,12 @@ fn reference(plan: &Plan, databases: &[Tsdb]) -> Result<Evaluation, EvalError> {
     let mut data = Data::default();
     for selection in &plan.selections {
         let mut slices = Slices::default();
-        for slice in databases
-            .iter()
-            .flat_map(|db| db.select(&selection.matchers, selection.range).unwrap())
-        {
-            slices.add(slice.unwrap());
+        for db in databases {
+            let selected = db.select(&selection.matchers, selection.range).unwrap();
+            let pinned = selected.pin().unwrap();
+            for slice in pinned.groups().filter_map(|key| pinned.read(key).unwrap()) {
+                slices.add(slice.into_owned());
+            }
         }
         data.slices.push(slices);
     }
@@ -420,7 +421,11 @@ async fn sum(
         |_, _, _| true,
     )
     .await?;
-    Some((numbers(&result.unwrap().value)[0].1, begun.elapsed()))
+    let numbers = numbers(&result.unwrap().value);
+    Some((
+        numbers.iter().map(|(_, number)| number).sum(),
+        begun.elapsed(),
+    ))
 }
 
 #[tokio::test(start_paused = true)]
@@ -442,9 +447,9 @@ async fn groups_are_never_left_out_because_all_replicas_are_slow_or_fail() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replica_without_a_selected_sample_hides_no_other() {
-    assert_eq!(
-        sum([0, 2], [Takes(1); 2], 0).await,
-        Some((8.0, Duration::from_millis(2)))
-    );
+async fn the_better_scrape_of_a_slot_counts_also_if_it_lacks_the_selected_series() {
+    for behaviour in [Takes(1), SendsAtOnce] {
+        let (total, _) = sum([0, 2], [behaviour; 2], 0).await.unwrap();
+        assert_eq!(total, 0.0, "{behaviour:?}");
+    }
 }

@@ -278,7 +278,8 @@ impl PinnedSelection {
         Ok(Vec::from_iter(BTreeSet::from_iter(hashes)))
     }
 
-    /// Returns a group as [`Tsdb::select`](crate::Tsdb::select) does, or `None` if it has no selected sample.
+    /// Returns a group as [`Tsdb::select`](crate::Tsdb::select) does. A scraped group without a selected sample keeps its rows, which may
+    /// supersede those of another replica.
     ///
     /// # Errors
     /// An error of the store, or damaged data.
@@ -325,7 +326,8 @@ impl PinnedSelection {
                 return Ok(slices);
             }
         }
-        Ok(self.read(key)?.into_iter().map(Cow::into_owned).collect())
+        let whole = self.read(key)?.filter(|slice| !slice.series.is_empty());
+        Ok(whole.into_iter().map(Cow::into_owned).collect())
     }
 
     /// Returns what is intact of a group, and adds the errors of the rest to `errors`.
@@ -335,8 +337,10 @@ impl PinnedSelection {
         let read = reader.read_group(key, series, self.range, &self.view);
         errors.extend(reader.take_skipped_of(key));
         let read = self.require_isolated(key).and(read);
-        read.map_err(|error| errors.push(error.for_group(key)))
-            .ok()?
+        let intact = read
+            .map_err(|error| errors.push(error.for_group(key)))
+            .ok()?;
+        intact.filter(|slice| !slice.series.is_empty())
     }
 
     /// Returns the result of `read`, unless it skips damaged data of the group `key`.

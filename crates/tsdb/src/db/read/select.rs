@@ -136,8 +136,8 @@ impl Iterator for Selection {
             let read = reader.read_group(group, &selection, self.range, &self.view);
             self.errors.extend(reader.take_skipped_of(group));
             match read {
-                Ok(Some(slice)) => return Some(Ok(slice)),
-                Ok(None) => {}
+                Ok(Some(slice)) if !slice.series.is_empty() => return Some(Ok(slice)),
+                Ok(_) => {}
                 Err(error) => return Some(Err(error.for_group(group))),
             }
         }

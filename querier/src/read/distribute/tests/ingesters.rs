@@ -1,5 +1,5 @@
 //! Ingesters in memory, which run jobs late or not at all.
-use std::{collections::BTreeSet, num::NonZeroUsize, time::Duration};
+use std::{num::NonZeroUsize, time::Duration};
 
 use cluster::{Division, IngesterError, Picks, partial};
 use merge::{GroupReader, Groups, Merged, SliceVisitor, Slices};
@@ -124,7 +124,7 @@ impl Trial<'_> {
                     is_nested: false,
                 });
                 n_picked += keys.len();
-                outputs.push(replicas.run(*node, index, keys, division, true)?.0);
+                outputs.push(replicas.run(*node, index, keys, division, true)?);
             }
             for (side, read, partials) in outputs {
                 for slice in read {
@@ -239,7 +239,7 @@ impl Pins<'_> {
             .map_err(|error| IngesterError::Rejected(error.to_string()).into())
     }
 
-    /// Reads the groups `keys` of a selection on `node`. With a `division`, it aggregates them. Also returns those without a sample.
+    /// Reads the groups `keys` of a selection on `node`. With a `division`, it aggregates them.
     fn run(
         &self,
         node: NodeId,
@@ -247,7 +247,7 @@ impl Pins<'_> {
         keys: Vec<GroupKey>,
         division: Option<Division>,
         is_only_copy: bool,
-    ) -> Result<(Output, BTreeSet<GroupKey>), ReadError> {
+    ) -> Result<Output, ReadError> {
         let node = node.0 as usize;
         let pin = &self.pins[index][node];
         let read = |key, is_thinned| match &self.trial.plan.selections[index].windows {
@@ -264,11 +264,7 @@ impl Pins<'_> {
                 .iter()
                 .filter_map(|key| Some(read(*key, is_only_copy)?.into_owned()))
                 .collect();
-            let empty = keys
-                .into_iter()
-                .filter(|key| slices.iter().all(|slice| slice.group != *key))
-                .collect();
-            return Ok(((index, slices, Vec::new()), empty));
+            return Ok((index, slices, Vec::new()));
         };
         let plan = partial::plan(
             &partial::query_message(self.trial.text, self.trial.plan),
@@ -314,17 +310,14 @@ impl Pins<'_> {
         let partials = sent
             .map(|message| partial::from_message(message).unwrap())
             .collect();
-        Ok((
-            (index, Vec::new(), partials),
-            aggregated.empty.into_iter().collect(),
-        ))
+        Ok((index, Vec::new(), partials))
     }
 }
 
 impl Replicas for Pins<'_> {
     type Output = Output;
 
-    async fn read(&self, job: &Job) -> Result<(Self::Output, BTreeSet<GroupKey>), ReadError> {
+    async fn read(&self, job: &Job) -> Result<Self::Output, ReadError> {
         let behaviour = self.trial.behaviours[job.node.0 as usize];
         if let Behaviour::Takes(millis) | Behaviour::Fails(millis) = behaviour {
             tokio::time::sleep(Duration::from_millis(millis)).await;

@@ -205,6 +205,7 @@ impl SlidingRead<'_> {
             _ => read.labels.get(dictionary, ordinal),
         };
         table::slice(group, read.tables, RowRange::Times(range), labels)
+            .filter(|slice| !slice.series.is_empty())
     }
 
     /// Reads and thins the stored parts. Returns `None` if that is impossible, or would not pay.
