@@ -1,7 +1,7 @@
-//! **Picks**: an ingester reads some groups of a query without waiting for a second call.
+//! To **pick** a group is to read it in the first call of a query, before the querier has compared its replicas.
 //!
-//! It guesses that the querier would assign these groups to it. The querier uses the result only if no ingester contradicts the guess, so
-//! [`PickRule`] decides what a query costs, and never what it returns. `docs/internals/queries.md` has the protocol.
+//! An ingester picks the groups that the querier would probably assign to it. The querier uses the result only if no ingester contradicts
+//! that guess, so [`PickRule`] decides what a query costs, and never what it returns. `docs/internals/queries.md` has the protocol.
 use std::hash::BuildHasher as _;
 
 use foldhash::{HashMap, HashMapExt as _, quality::FixedState};
