@@ -1,8 +1,10 @@
 //! The fields of a request that the translation reads.
 use self::Type::{Base64, Bool, Double, Fixed64, Hex, Int64, Message, Sfixed64, Sint32, Text};
 
-/// The fields of a message that become series: name, number and type.
-pub(crate) type Schema = [(&'static str, u32, Type)];
+/// The fields of a message that become series.
+pub(crate) type Schema = [Field];
+/// The name, the number and the type of a field.
+pub(crate) type Field = (&'static str, u32, Type);
 
 #[derive(Clone, Copy)]
 pub(crate) enum Type {

@@ -2,6 +2,8 @@
 //!
 //! A program that shortens an attribute may cut a character in two. Its SDK repeats that series in every later export, so a refusal
 //! would cost all its other metrics until it restarts.
+use std::borrow::Cow;
+
 use column::protobuf::{Fields, Value};
 use remote::FieldError;
 
@@ -14,22 +16,20 @@ use crate::{
 const ESCAPE_BYTES: usize = 6;
 
 /// Returns `body` without invalid UTF-8, and without escapes of surrogates that lack their other half.
-pub(crate) fn repair_json(body: &[u8]) -> Vec<u8> {
-    let mut text = String::from_utf8_lossy(body).into_owned().into_bytes();
+pub(crate) fn repair_json(body: &[u8]) -> Cow<'_, str> {
+    let mut text = String::from_utf8_lossy(body);
     let mut at = 0;
-    while at < text.len() {
-        if text[at] != b'\\' {
-            at += 1;
-            continue;
-        }
-        at += match [at, at + ESCAPE_BYTES].map(|start| escaped_unit(&text, start)) {
+    while let Some(skipped) = text[at..].find('\\') {
+        at += skipped;
+        let units = [at, at + ESCAPE_BYTES].map(|start| escaped_unit(text.as_bytes(), start));
+        at += match units {
             [Some(0xd800..=0xdbff), Some(0xdc00..=0xdfff)] => 2 * ESCAPE_BYTES,
             [Some(0xd800..=0xdfff), _] => {
-                text[at..][..ESCAPE_BYTES].copy_from_slice(br"\ufffd");
+                (text.to_mut()).replace_range(at..at + ESCAPE_BYTES, r"\ufffd");
                 ESCAPE_BYTES
             }
-            // The escaped character may be a backslash itself.
-            _ => 2,
+            // An escaped backslash begins no escape.
+            _ => 1 + usize::from(text[at + 1..].starts_with('\\')),
         };
     }
     text
