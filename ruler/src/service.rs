@@ -57,15 +57,16 @@ impl Ruler for Service {
         &self,
         request: Request<v1::RulesRequest>,
     ) -> Result<Response<v1::RulesResponse>, Status> {
-        let (wanted, mut version) = (request.into_inner().config_version, self.states.version());
+        let (request, mut version) = (request.into_inner(), self.states.version());
         let _ = timeout(
             MAX_CONFIG_DELAY,
-            version.wait_for(|version| *version >= wanted),
+            version.wait_for(|version| *version >= request.config_version),
         )
         .await;
         let rules = self.states.rules();
+        let describe = |group| status::group(group, !request.without_alerts);
         Ok(Response::new(v1::RulesResponse {
-            groups: rules.groups.values().map(status::group).collect(),
+            groups: rules.groups.values().map(describe).collect(),
             config_version: *version.borrow(),
         }))
     }

@@ -3,14 +3,15 @@ use model::{Labels, Millis, Timestamp};
 use proto::v1;
 use rules::{Alert, AlertState, Alerting, GroupState, Rule, RuleState};
 
-pub(crate) fn group(GroupState { group, rules }: &GroupState) -> v1::RuleGroup {
+pub(crate) fn group(GroupState { group, rules }: &GroupState, with_alerts: bool) -> v1::RuleGroup {
     let progress = || rules.iter().map(|state| &state.progress);
+    let describe = |(one, state)| rule(one, state, with_alerts);
     v1::RuleGroup {
         name: group.config.name.clone(),
         file: group.config.file.clone(),
         interval_seconds: group.interval.as_seconds(),
         limit: group.limit as u64,
-        rules: group.rules.iter().zip(rules).map(rule).collect(),
+        rules: group.rules.iter().zip(rules).map(describe).collect(),
         evaluation_seconds: progress()
             .fold(Millis::ZERO, |sum, one| sum + one.took)
             .as_seconds(),
@@ -18,7 +19,7 @@ pub(crate) fn group(GroupState { group, rules }: &GroupState) -> v1::RuleGroup {
     }
 }
 
-fn rule((rule, state): (&Rule, &RuleState)) -> v1::Rule {
+fn rule(rule: &Rule, state: &RuleState, with_alerts: bool) -> v1::Rule {
     let progress = &state.progress;
     let health = match (progress.attempted_at, &progress.error) {
         (None, _) => "unknown",
@@ -35,11 +36,14 @@ fn rule((rule, state): (&Rule, &RuleState)) -> v1::Rule {
         warning: progress.warning.clone().unwrap_or_default(),
         evaluation_seconds: progress.took.as_seconds(),
         last_evaluation_millis: millis(progress.attempted_at),
-        alerting: rule.alerting.as_ref().map(|rule| alerting(rule, state)),
+        alerting: rule
+            .alerting
+            .as_ref()
+            .map(|rule| alerting(rule, state, with_alerts)),
     }
 }
 
-fn alerting(rule: &Alerting, state: &RuleState) -> v1::AlertingRule {
+fn alerting(rule: &Alerting, state: &RuleState, with_alerts: bool) -> v1::AlertingRule {
     let without_alerts = state.progress.attempted_at.map(|_| AlertState::Inactive);
     let worst = state
         .alerts
@@ -51,12 +55,13 @@ fn alerting(rule: &Alerting, state: &RuleState) -> v1::AlertingRule {
     let annotations: Labels = annotations
         .map(|(name, text)| (name, text.source()))
         .collect();
+    let alerts = state.alerts.active().take_while(|_| with_alerts);
     v1::AlertingRule {
         state: worst.map_or("unknown", AlertState::as_str).to_owned(),
         for_seconds: rule.hold.as_seconds(),
         keep_firing_for_seconds: rule.keep_firing_for.as_seconds(),
         annotations: Some((&annotations).into()),
-        alerts: state.alerts.active().map(alert).collect(),
+        alerts: alerts.map(alert).collect(),
     }
 }
 

@@ -304,6 +304,12 @@ async fn rules_are_recorded_and_alerts_are_sent_to_alertmanager() {
     assert_eq!(values("type"), ["recording", "alerting"]);
     assert_eq!(values("health"), ["ok", "ok"]);
     assert_eq!(group["rules"][1]["state"], "firing");
+    assert_eq!(group["rules"][1]["alerts"][0]["labels"], labels);
+
+    let brief = server.api.data("/api/v1/rules?exclude_alerts=true").await;
+    let rule = &brief.unwrap()["groups"][0]["rules"][1];
+    assert_eq!(rule["state"], "firing");
+    assert_eq!(rule["alerts"], json!(null));
 
     let sent = until("the Alertmanager receives the alert", async || {
         let alerts = pages.alerts();

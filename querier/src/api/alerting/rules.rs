@@ -29,12 +29,17 @@ struct Groups {
 }
 
 /// Collects the groups of the latest configuration, each from the ruler that knows its latest evaluation.
-async fn groups(api: &Api) -> Result<Groups, ApiError> {
+/// Their rules may lack the alerts, unless the caller `needs_alerts`.
+async fn groups(api: &Api, needs_alerts: bool) -> Result<Groups, ApiError> {
     wait_for_first_ruler(api).await;
     let config = api.engine.cluster()?.config.clone();
-    let config_version = config.map_or(0, |config| config.version);
-    let call =
-        |mut ruler: RulerRpc| async move { ruler.rules(v1::RulesRequest { config_version }).await };
+    let visible = api.engine.visible();
+    let request = v1::RulesRequest {
+        config_version: config.map_or(0, |config| config.version),
+        // The alerts decide which rules a team sees, and their states.
+        without_alerts: !needs_alerts && visible.is_all(),
+    };
+    let call = |mut ruler: RulerRpc| async move { ruler.rules(request).await };
     let (mut answers, mut warnings) = (Vec::new(), Vec::new());
     for answer in ask_rulers(api, call).await? {
         match answer {
@@ -62,7 +67,6 @@ async fn groups(api: &Api) -> Result<Groups, ApiError> {
         }
     }
     let mut groups = Vec::from_iter(known.into_values());
-    let visible = api.engine.visible();
     if !visible.is_all() {
         groups.retain_mut(|group| {
             group.rules.retain_mut(|rule| keep_visible(rule, visible));
@@ -74,7 +78,7 @@ async fn groups(api: &Api) -> Result<Groups, ApiError> {
 
 /// Returns the alerting rules that `/rules` shows to the caller, each with the labels of its active alerts.
 pub(super) async fn alerting_rules(api: &Api) -> Result<Vec<(why::Rule, Vec<Labels>)>, ApiError> {
-    let all = groups(api)
+    let all = groups(api, true)
         .await?
         .groups
         .into_iter()
@@ -177,14 +181,13 @@ impl<'p> Filter<'p> {
             Some(_) => "alert",
             None => "record",
         };
-        let labels = labels(&rule.labels);
+        let is_selected = || {
+            let labels = labels(&rule.labels);
+            (self.selectors.iter()).any(|selector| Matcher::all_match(selector, &labels))
+        };
         (self.names.is_empty() || self.names.contains(&rule.name.as_str()))
             && (self.kind.is_empty() || self.kind == kind)
-            && (self.selectors.is_empty()
-                || self
-                    .selectors
-                    .iter()
-                    .any(|s| Matcher::all_match(s, &labels)))
+            && (self.selectors.is_empty() || is_selected())
     }
 }
 
@@ -226,7 +229,7 @@ fn page(params: &Params) -> Result<(Option<usize>, &str), ApiError> {
 pub(crate) async fn rules(State(api): State<Arc<Api>>, params: Params) -> Answered {
     let filter = Filter::of(&api.engine, &params).await?;
     let (limit, next) = page(&params)?;
-    let Groups { groups, warnings } = groups(&api).await?;
+    let Groups { groups, warnings } = groups(&api, filter.with_alerts).await?;
     let first = match next {
         "" => 0,
         next => groups
@@ -335,7 +338,7 @@ fn time(millis: i64) -> String {
 
 /// `/api/v1/alerts`
 pub(crate) async fn alerts(State(api): State<Arc<Api>>) -> Answered {
-    let Groups { groups, warnings } = groups(&api).await?;
+    let Groups { groups, warnings } = groups(&api, true).await?;
     let rules = groups.iter().flat_map(|group| &group.rules);
     let alerts = rules
         .filter_map(|rule| rule.alerting.as_ref())
