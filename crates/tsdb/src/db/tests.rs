@@ -250,6 +250,26 @@ fn a_mostly_unused_dictionary_is_replaced() {
 }
 
 #[test]
+fn lists_are_empty_long_after_the_last_sample() {
+    let (store, hour) = (MemoryStore::new(), 3_600_000);
+    let db = open(&store, 0);
+    append(&db, head(10), &[(series("a", "1"), 1.0)]).unwrap();
+
+    for db in [db.clone(), open(&store, 0)] {
+        for (start, n_series) in [(10, 1), (3 * hour, 0), (9000 * hour, 0)] {
+            let query = SeriesQuery {
+                selectors: Vec::new(),
+                range: TimeRange::between(at(start), Timestamp::MAX),
+                limit: None,
+            };
+            assert_eq!(db.label_names(&query).unwrap().len(), 2 * n_series);
+            assert_eq!(db.label_values("pod", &query).unwrap().len(), n_series);
+            assert_eq!(db.series(&query).unwrap().len(), n_series);
+        }
+    }
+}
+
+#[test]
 fn labels_and_series_are_sorted_and_limited() {
     let db = open(&MemoryStore::new(), 0);
     append(

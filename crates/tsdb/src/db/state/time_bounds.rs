@@ -158,7 +158,11 @@ impl TimeBounds {
     /// Returns true if the head or segments may have samples in `range`.
     pub(crate) fn has_active_data(&self, range: TimeRange) -> bool {
         let since = self.active_since.load(Relaxed);
-        since != i64::MAX && Timestamp::from_millis(since) - MAX_SLOT_DISTANCE <= range.end()
+        // The time of a row and an explicit timestamp in it may each be that far from its slot.
+        let until = self.latest() + MAX_SLOT_DISTANCE + MAX_SLOT_DISTANCE;
+        since != i64::MAX
+            && Timestamp::from_millis(since) - MAX_SLOT_DISTANCE <= range.end()
+            && range.start() <= until
     }
 
     /// Records that a sample of the time `at` is about to be in a block, or to be found only through the index of its day.
