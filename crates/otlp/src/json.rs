@@ -50,11 +50,11 @@ pub(crate) fn to_protobuf(body: &[u8]) -> Result<Vec<u8>, String> {
     }
 }
 
-/// The protobuf so far.
+/// The protobuf that has been written, and the position in the request.
 #[derive(Default)]
 struct Output {
     encoded: Vec<u8>,
-    /// The names of the fields that have begun, and not ended.
+    /// The names of the current field and of those that enclose it, outermost first. Errors show them.
     path: Vec<&'static str>,
 }
 

@@ -28,7 +28,7 @@ pub(crate) fn repair_json(body: &[u8]) -> Cow<'_, str> {
                 (text.to_mut()).replace_range(at..at + ESCAPE_BYTES, r"\ufffd");
                 ESCAPE_BYTES
             }
-            // An escaped backslash begins no escape.
+            // Skips both characters of an escaped backslash, so that the second does not start an escape.
             _ => 1 + usize::from(text[at + 1..].starts_with('\\')),
         };
     }

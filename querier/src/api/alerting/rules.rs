@@ -29,7 +29,7 @@ struct Groups {
 }
 
 /// Collects the groups of the latest configuration, each from the ruler that knows its latest evaluation.
-/// Their rules may lack the alerts, unless the caller `needs_alerts`.
+/// Without `needs_alerts`, the rules may come without their active alerts.
 async fn groups(api: &Api, needs_alerts: bool) -> Result<Groups, ApiError> {
     wait_for_first_ruler(api).await;
     let config = api.engine.cluster()?.config.clone();

@@ -158,7 +158,7 @@ impl TimeBounds {
     /// Returns true if the head or segments may have samples in `range`.
     pub(crate) fn has_active_data(&self, range: TimeRange) -> bool {
         let since = self.active_since.load(Relaxed);
-        // The time of a row and an explicit timestamp in it may each be that far from its slot.
+        // `latest` follows the times of rows. A slot may be later than its row's time, and an explicit timestamp later than the slot.
         let until = self.latest() + MAX_SLOT_DISTANCE + MAX_SLOT_DISTANCE;
         since != i64::MAX
             && Timestamp::from_millis(since) - MAX_SLOT_DISTANCE <= range.end()
